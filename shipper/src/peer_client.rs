@@ -167,6 +167,7 @@ impl PeerClient {
             at_ms: terms.at_ms,
             ranges: ranges.iter().copied().collect(),
             keys: keys.to_vec(),
+            ..wire::DigestRequest::default()
         };
         Frame::new(0, Body::DigestRequest(request))
     }

@@ -36,7 +36,9 @@ use tidewire_cli::peers::PeersCommand;
 use tidewire_cli::readers::ReadersCommand;
 use tidewire_cli::sagas::SagasCommand;
 use tidewire_cli::scan::ScanArgs;
-use tidewire_cli::setup::{self, DoctorArgs, InitArgs, InviteArgs, PlaygroundArgs, TokensCommand};
+use tidewire_cli::setup::{
+    self, DoctorArgs, EdgesCommand, InitArgs, InviteArgs, PlaygroundArgs, TokensCommand,
+};
 use tidewire_cli::sinks::SinksCommand;
 use tidewire_cli::site::SiteCommand;
 use tidewire_cli::sources::SourcesCommand;
@@ -178,6 +180,9 @@ enum Command {
     /// List and manage the sites that the server replicates with
     #[command(subcommand)]
     Peers(PeersCommand),
+    /// List and change the edge sites, such as shops, from their hubs
+    #[command(subcommand)]
+    Edges(EdgesCommand),
     /// Put a site into a store, so that it can run on several nodes, or take it out again
     #[command(subcommand)]
     Site(SiteCommand),
@@ -292,6 +297,7 @@ fn run(command: Command, types: &Types, out: &mut dyn Write) -> Result<ExitCode,
         Command::Gc(args) => collect::gc(&args, out)?,
         Command::Trees(command) => trees::run(&command, out)?,
         Command::Peers(command) => peers::run(&command, out)?,
+        Command::Edges(command) => setup::edges(&command, out)?,
         Command::Site(command) => tidewire_cli::site::run(&command, types, out)?,
         Command::Nodes(command) => tidewire_cli::nodes::run(&command, types, out)?,
         Command::Sinks(command) => sinks::sinks(&command, out)?,

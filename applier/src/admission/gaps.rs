@@ -18,6 +18,7 @@ use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Progress;
 use tokio::time::Instant;
 
+use crate::admission::origin_set::OriginSet;
 use crate::admission::sources::{Source, SourceTerms};
 use crate::protocol::holdings::{Holdings, covered};
 
@@ -30,12 +31,12 @@ pub(crate) struct OriginRules {
     /// The peers that may send the tree.
     pub(crate) senders: BTreeSet<OriginTag>,
     /// The other peers. Their writes are requested only if something waits for them.
-    pub(crate) non_senders: BTreeSet<OriginTag>,
-    pub(crate) sealed: BTreeSet<OriginTag>,
+    pub(crate) non_senders: OriginSet,
+    pub(crate) sealed: OriginSet,
     /// The origins that may not write to the tree.
-    pub(crate) barred: BTreeSet<OriginTag>,
+    pub(crate) barred: OriginSet,
     /// The peers that this site has paused.
-    pub(crate) paused: BTreeSet<OriginTag>,
+    pub(crate) paused: OriginSet,
 }
 
 /// The records of one origin that another peer has and this site lacks.

@@ -12,7 +12,7 @@ fn id(name: &str) -> ClusterId {
     ClusterId::new(name).unwrap()
 }
 
-fn tags(names: &[&str]) -> BTreeSet<OriginTag> {
+fn tags<T: FromIterator<OriginTag>>(names: &[&str]) -> T {
     names.iter().map(|name| id(name).tag()).collect()
 }
 
@@ -59,7 +59,7 @@ fn a_gap_is_overdue_once_it_has_not_shrunk_and_its_origin_has_been_silent() {
 
 #[test]
 fn sealed_and_barred_origins_and_peers_that_do_not_send_leave_no_gap() {
-    let (lost, relay) = (tags(&["lost"]), peers(&["relay"]));
+    let (lost, relay) = (tags::<crate::admission::origin_set::OriginSet>(&["lost"]), peers(&["relay"]));
     for rules in [
         OriginRules { sealed: lost.clone(), ..relay.clone() },
         OriginRules { barred: lost.clone(), ..relay.clone() },

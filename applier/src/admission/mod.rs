@@ -9,6 +9,7 @@ pub(crate) mod demand;
 pub(crate) mod faults;
 pub(crate) mod gaps;
 pub(crate) mod gate;
+pub(crate) mod origin_set;
 pub(crate) mod sifting;
 pub(crate) mod sources;
 pub(crate) mod stale_records;

@@ -3,10 +3,12 @@
 use std::collections::BTreeSet;
 
 use tidewire_core::id::{ClusterId, Hlc, OriginTag, TreeName};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tokio::time::Instant;
 
 use crate::admission::gaps::OriginRules;
+use crate::admission::origin_set::OriginSet;
 use crate::admission::sources::SourceTerms;
 use crate::apply::applier::Applier;
 use crate::links::link::{End, Running};
@@ -121,27 +123,62 @@ impl ServerInner {
 impl Enrolled {
     /// Tells every tree which origins it may request. Call this after changing peers, pauses, seals or rights.
     pub(crate) fn update_gaps(&self) {
-        self.trees.values().for_each(|applier| self.update_gaps_of(applier));
+        self.update_gaps_of(self.trees.values());
     }
 
-    pub(crate) fn update_gaps_of(&self, applier: &Applier) {
-        let tree = &applier.identity().tree;
-        let peers = |sends: bool| {
-            let matching = self.peers.iter().filter(move |(_, peer)| peer.may_ship(tree) == sends);
-            matching.map(|(name, _)| name.tag()).collect()
-        };
-        let rules = OriginRules {
-            senders: peers(true),
-            non_senders: peers(false),
-            sealed: self.sealed.iter().map(ClusterId::tag).collect(),
-            barred: self.rights.barred(tree).iter().map(ClusterId::tag).collect(),
-            paused: self.peers.iter().filter(|(_, peer)| peer.paused).map(|(name, _)| name.tag()).collect(),
-        };
-        for slot in self.peers.values().filter_map(|peer| peer.slots.get(tree)) {
-            slot.forget_origins(&rules.sealed);
+    /// Like [`update_gaps`](Self::update_gaps), for some trees. The peers are read once for all of them.
+    pub(crate) fn update_gaps_of<'a>(&self, appliers: impl Iterator<Item = &'a Applier>) {
+        let senders = PeersByTree::of(self.peers.iter().map(|(name, peer)| (name, peer.trees.as_ref())));
+        let writers = PeersByTree::of(self.rights.restricted().map(|(name, trees)| (name, Some(trees))));
+        let peers: OriginSet = self.peers.keys().map(ClusterId::tag).collect();
+        let restricted: OriginSet = self.rights.restricted().map(|(name, _)| name.tag()).collect();
+        let sealed: OriginSet = self.sealed.iter().map(ClusterId::tag).collect();
+        let paused: OriginSet =
+            self.peers.iter().filter(|(_, peer)| peer.paused).map(|(name, _)| name.tag()).collect();
+        for applier in appliers {
+            let tree = &applier.identity().tree;
+            for slot in senders.names(tree).filter_map(|name| self.peers.get(name)?.slots.get(tree)) {
+                slot.forget_origins(&sealed);
+            }
+            let rules = OriginRules {
+                senders: senders.tags(tree),
+                non_senders: peers.except(senders.tags(tree)),
+                sealed: sealed.clone(),
+                barred: restricted.except(writers.tags(tree)),
+                paused: paused.clone(),
+            };
+            let here = applier.target().progress().watermarks;
+            applier.gaps().set_rules(rules, &here, Instant::now());
         }
-        let here = applier.target().progress().watermarks;
-        applier.gaps().set_rules(rules, &here, Instant::now());
+    }
+}
+
+/// Finds the peers whose lists include a tree.
+#[derive(Default)]
+struct PeersByTree<'a> {
+    /// The peers without a list, which stands for all trees.
+    unlimited: Vec<&'a ClusterId>,
+    listed: SmallMap<&'a TreeName, Vec<&'a ClusterId>>,
+}
+
+impl<'a> PeersByTree<'a> {
+    fn of(peers: impl Iterator<Item = (&'a ClusterId, Option<&'a BTreeSet<TreeName>>)>) -> Self {
+        let mut index = Self::default();
+        for (name, trees) in peers {
+            match trees {
+                Some(trees) => trees.iter().for_each(|tree| index.listed.entry(tree).or_default().push(name)),
+                None => index.unlimited.push(name),
+            }
+        }
+        index
+    }
+
+    fn names(&self, tree: &'a TreeName) -> impl Iterator<Item = &'a ClusterId> {
+        self.unlimited.iter().chain(self.listed.get(&tree).into_iter().flatten()).copied()
+    }
+
+    fn tags(&self, tree: &'a TreeName) -> BTreeSet<OriginTag> {
+        self.names(tree).map(ClusterId::tag).collect()
     }
 }
 

@@ -1,6 +1,6 @@
 //! Serves one link in one task, from the first frame to the last. This is the I/O around the [`Session`] state machine.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tidewire_core::dead_letters::Letter;
@@ -15,6 +15,7 @@ use tidewire_core::transport::{Link, LinkReceiver, LinkSender, ReportLink, exten
 use tokio::time::{Instant, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
+use crate::admission::origin_set::OriginSet;
 use crate::apply::applier::Applier;
 use crate::apply::dead_lettering::judge;
 use crate::links::announcements::Announcements;
@@ -151,7 +152,7 @@ async fn open(link: Link, opener: Opener, admission: Admission, server: &ServerI
     }
     let mut welcome = welcome(&caller, &applier, &port, &now, (&origins, refused), server);
     let reports = reporting::begin(&applier, &port, caller.pace, &mut welcome);
-    let barred = server.barred(tree);
+    let barred = applier.gaps().rules().barred.clone();
     let session = begin(&caller, &applier, &port, &now, (origins, barred), &welcome);
     tracing::info!(%tree, %peer, session = %port.number, remote = link.remote, "link opened");
     let (stop, opened_at, announcements) =
@@ -232,7 +233,7 @@ fn begin(
     applier: &Applier,
     port: &Port,
     now: &View,
-    (origins, barred): (BTreeMap<OriginTag, (ClusterId, Incarnation)>, BTreeSet<ClusterId>),
+    (origins, barred): (BTreeMap<OriginTag, (ClusterId, Incarnation)>, OriginSet),
     welcome: &wire::Welcome,
 ) -> Session {
     let identity = applier.identity();

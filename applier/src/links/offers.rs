@@ -46,7 +46,8 @@ pub(super) async fn park(link: Link, request: wire::DigestRequest, server: &Serv
         .map_err(|error| Refusal::new(RefusalKind::Malformed, error.to_string()));
     match peer.and_then(|peer| Ok((check(&peer, &link, server)?, peer))) {
         Ok((links, peer)) => {
-            let parked = links.park(&peer, link, |link| check(&peer, link, server).is_ok());
+            let parked =
+                links.park(&peer, link, request.edge_report, |link| check(&peer, link, server).is_ok());
             server.stop.run_until_cancelled(parked).await;
         }
         Err(refusal) => {

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::id::{ClusterId, OriginTag, TreeName};
 use tidewire_core::small_map::SmallMap;
 
+use crate::apply::applier::Applier;
 use crate::links::port::Ending;
 use crate::links::server::{Enrolled, Server, ServerInner};
 use crate::links::slot::Slot;
@@ -49,22 +50,36 @@ impl Server {
     /// If the rights change, the sessions of this peer and of all that may forward its writes restart. Waiting records that the peer wrote to a tree that it may not write
     /// to are dropped without an acknowledgement.
     pub async fn grant(&self, peer: &ClusterId, rights: PeerRights) {
+        self.grant_all(vec![(peer.clone(), rights)]).await;
+    }
+
+    /// Like [`grant`](Self::grant) for each peer, but at a cost that does not grow with the square of their number.
+    pub async fn grant_all(&self, granted: Vec<(ClusterId, PeerRights)>) {
         let barred = {
             let mut state = self.inner.state.lock();
-            if !state.rights.set(peer, rights) {
+            let changed = granted.into_iter().filter(|(peer, rights)| state.rights.set(peer, rights.clone()));
+            let changed: BTreeSet<OriginTag> = changed.map(|(peer, _)| peer.tag()).collect();
+            if changed.is_empty() {
                 return;
             }
             state.update_gaps();
-            let affected =
-                state.peers.iter().filter(|(name, _)| *name == peer || state.rights.forwards(name));
+            let is_affected = |name: &ClusterId| changed.contains(&name.tag()) || state.rights.forwards(name);
+            let affected = state.peers.iter().filter(|(name, _)| is_affected(name));
             for slot in affected.flat_map(|(_, peer)| peer.slots.values()) {
                 slot.end(Ending::Goodbye("the rights of a peer have changed"));
             }
-            let barred = state.trees.iter().filter(|(tree, _)| state.rights.barred(tree).contains(peer));
-            barred.map(|(_, applier)| applier.clone()).collect::<Vec<_>>()
+            // A tree registers an origin before any of its records can wait there.
+            let newly_barred = |applier: &Applier| {
+                let watermarks = applier.target().progress().watermarks;
+                let origins = watermarks.iter().map(|(origin, _)| origin).filter(|it| changed.contains(it));
+                let origins: Vec<_> =
+                    origins.filter(|it| applier.gaps().rules().barred.contains(it)).collect();
+                (!origins.is_empty()).then(|| (applier.clone(), origins))
+            };
+            state.trees.values().filter_map(newly_barred).collect::<Vec<_>>()
         };
-        for applier in barred {
-            applier.forget(vec![peer.tag()]).await;
+        for (applier, origins) in barred {
+            applier.forget(origins).await;
         }
     }
 
@@ -88,6 +103,15 @@ impl Server {
         for applier in appliers {
             applier.forget(vec![cluster.tag()]).await;
         }
+    }
+
+    /// Like [`seal`](Self::seal) for each site, before any peer is allowed.
+    pub fn recall_seals(&self, sites: &[ClusterId]) {
+        let mut state = self.inner.state.lock();
+        debug_assert!(state.peers.is_empty(), "no session can carry their writes yet");
+        sites.iter().for_each(|site| state.rights.forget(site));
+        state.sealed.extend(sites.iter().cloned());
+        state.update_gaps();
     }
 
     /// Sets the retired sites, each with the message that refuses its links. Relays may still forward their writes.
@@ -169,10 +193,5 @@ impl ServerInner {
             return Err(Refusal::new(RefusalKind::Sealed, format!("{origin} is sealed on {me}")));
         }
         state.rights.check(me, &caller.peer, origin, &caller.tree)
-    }
-
-    /// Returns the sites that may not write to `tree`.
-    pub(crate) fn barred(&self, tree: &TreeName) -> BTreeSet<ClusterId> {
-        self.state.lock().rights.barred(tree)
     }
 }

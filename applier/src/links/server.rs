@@ -50,7 +50,7 @@ pub struct ServerConfig {
 #[derive(Debug)]
 pub(crate) struct Peer {
     /// The trees that it may ship; None: every tree that is open here.
-    trees: Option<BTreeSet<TreeName>>,
+    pub(crate) trees: Option<BTreeSet<TreeName>>,
     /// Whether an operator has paused the peer.
     pub(crate) paused: bool,
     pub(crate) slots: SmallMap<TreeName, Arc<Slot>>,
@@ -162,7 +162,7 @@ impl Server {
                 peer.slot(name, &applier);
             }
         }
-        state.update_gaps_of(&applier);
+        state.update_gaps_of([&applier].into_iter());
         state.trees.insert(tree, applier);
     }
 
@@ -182,23 +182,34 @@ impl Server {
 
     /// Allows a peer to send the given trees, or all trees if `trees` is `None`. Replaces the list of a known peer.
     pub fn allow(&self, peer: &ClusterId, trees: Option<BTreeSet<TreeName>>) {
+        let is_paused = self.inner.state.lock().peers.get(peer).is_some_and(|peer| peer.paused);
+        self.allow_all(vec![(peer.clone(), trees, is_paused)]);
+    }
+
+    /// Like [`allow`](Self::allow) for each peer, but at a cost that does not grow with the square of their number. The
+    /// flag says whether the peer is [paused](Self::pause), and ends no session.
+    pub fn allow_all(&self, allowed: Vec<(ClusterId, Option<BTreeSet<TreeName>>, bool)>) {
         let mut state = self.inner.state.lock();
-        state.unknown.forget(peer);
-        let Enrolled { peers, trees: open, .. } = &mut *state;
-        let entry = peers.entry(peer.clone()).or_insert_with(|| Peer {
-            trees: None,
-            paused: false,
-            slots: SmallMap::new(),
-        });
-        entry.trees = trees;
-        for (tree, applier) in open.iter() {
-            if entry.may_ship(tree) {
-                applier.metrics(peer);
-                entry.slot(peer, applier);
-            } else if let Some(slot) = entry.slots.remove(tree) {
+        let Enrolled { peers, trees: open, unknown, .. } = &mut *state;
+        for (peer, trees, is_paused) in allowed {
+            unknown.forget(&peer);
+            let new = || Peer { trees: None, paused: false, slots: SmallMap::new() };
+            let entry = peers.entry(peer.clone()).or_insert_with(new);
+            for (tree, slot) in
+                entry.slots.extract(|tree| trees.as_ref().is_some_and(|it| !it.contains(tree)))
+            {
                 let detail =
                     format!("{peer} may no longer ship tree {tree} to {}", self.inner.config.cluster);
                 slot.end(Ending::Refused(Refusal::new(RefusalKind::UnknownTree, detail)));
+            }
+            let appliers: Vec<&Applier> = match &trees {
+                Some(trees) => trees.iter().filter_map(|tree| open.get(tree)).collect(),
+                None => open.values().collect(),
+            };
+            (entry.trees, entry.paused) = (trees, is_paused);
+            for applier in appliers {
+                applier.metrics(&peer);
+                entry.slot(&peer, applier);
             }
         }
         state.update_gaps();

@@ -1,6 +1,5 @@
 //! [`Slot`]: the state of one peer and tree that persists across sessions.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -12,6 +11,7 @@ use tidewire_core::transport::wire;
 use tokio::time::Instant;
 
 use crate::admission::gate::Waiting;
+use crate::admission::origin_set::OriginSet;
 use crate::apply::applier::Applier;
 use crate::links::loop_guard::LoopGuard;
 use crate::links::port::{Ending, Port};
@@ -197,7 +197,7 @@ impl Slot {
     }
 
     /// Stops counting the records of these origins as lag, because they will not be accepted.
-    pub(crate) fn forget_origins(&self, origins: &BTreeSet<OriginTag>) {
+    pub(crate) fn forget_origins(&self, origins: &OriginSet) {
         let mut state = self.state.lock();
         state.tails.retain(|(origin, _), _| !origins.contains(origin));
         if let Some((holdings, _)) = &mut state.holdings {

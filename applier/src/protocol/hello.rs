@@ -284,7 +284,11 @@ fn check_tags(hello: &Hello, caller: &Caller, known: &Known<'_>) -> Result<(), R
         .collect::<Result<_, _>>()
         .map_err(|error| Refusal::new(RefusalKind::Malformed, error.to_string()))?;
     let forwarded = caller.forwarded.iter().map(|(name, _)| name);
-    let all = theirs.iter().chain(forwarded).chain(known.peers.iter().copied()).chain([known.cluster]);
+    let named: Vec<&ClusterId> =
+        theirs.iter().chain(forwarded).chain([&caller.peer, known.cluster]).collect();
+    // A hub has thousands of peers. Two of them with one tag are found when either calls.
+    let tags: Vec<OriginTag> = named.iter().map(|name| name.tag()).collect();
+    let all = named.iter().chain(known.peers.iter().filter(|peer| tags.contains(&peer.tag()))).copied();
     match collision(all.map(|name| (name.tag(), name))) {
         Some((one, other)) => refuse(
             RefusalKind::TagCollision,

@@ -66,13 +66,9 @@ impl Rights {
         self.peers.get(peer).is_none_or(|rights| rights.accept_forwarded)
     }
 
-    /// Returns the sites that may not write to `tree`.
-    pub(crate) fn barred(&self, tree: &TreeName) -> BTreeSet<ClusterId> {
-        self.peers
-            .iter()
-            .filter(|(_, rights)| !rights.may_write(tree))
-            .map(|(name, _)| name.clone())
-            .collect()
+    /// Returns the sites that may write only to some trees, each with those trees.
+    pub(crate) fn restricted(&self) -> impl Iterator<Item = (&ClusterId, &BTreeSet<TreeName>)> {
+        self.peers.iter().filter_map(|(name, rights)| Some((name, rights.writes.as_ref()?)))
     }
 
     /// Checks that `peer` may send the writes that `origin` made to `tree`.
@@ -135,8 +131,8 @@ mod tests {
             assert!(refusal.detail.contains("c may not write to tree orders"), "{refusal}");
         }
         assert!(rights.check(&me, &c, &c, &users).is_ok() && rights.check(&me, &c, &b, &orders).is_ok());
-        assert_eq!(rights.barred(&orders), [c.clone()].into());
+        assert_eq!(Vec::from_iter(rights.restricted()), [(&c, &[users].into())]);
         rights.forget(&c);
-        assert!(rights.barred(&orders).is_empty());
+        assert_eq!(rights.restricted().count(), 0);
     }
 }

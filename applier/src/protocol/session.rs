@@ -22,6 +22,7 @@ use tidewire_core::tree::SEED_PIECE_BYTES;
 
 use crate::admission::faults;
 use crate::admission::faults::Fault;
+use crate::admission::origin_set::OriginSet;
 use crate::protocol::heartbeat::{Beyond, Heartbeat};
 use crate::protocol::pause::{Pause, PauseKind};
 use crate::protocol::refusal::{Refusal, RefusalKind};
@@ -101,7 +102,7 @@ pub(crate) struct Session {
     sent_wanted: Vec<u64>,
     seed: Seed,
     /// The sites that may not write to the tree. A seed must not contain their writes either.
-    barred: BTreeSet<ClusterId>,
+    barred: OriginSet,
     /// Whether a page may have contained a part of a batch across trees.
     pub(crate) has_parts: bool,
 }
@@ -148,14 +149,14 @@ impl Session {
             wanted: Vec::new(),
             sent_wanted: Vec::new(),
             seed: Seed::Closed,
-            barred: BTreeSet::new(),
+            barred: OriginSet::default(),
             has_parts: false,
             terms,
         }
     }
 
     /// Allows a seed, as announced in the Welcome. It must not contain writes from the `barred` sites.
-    pub(crate) fn open_to_seed(&mut self, barred: BTreeSet<ClusterId>) {
+    pub(crate) fn open_to_seed(&mut self, barred: OriginSet) {
         (self.seed, self.barred) = (Seed::Open, barred);
     }
 
@@ -211,7 +212,7 @@ impl Session {
 
     fn begin_seed(&mut self, begin: &wire::SnapshotBegin) -> Result<Event, Refusal> {
         let front = SeedFront::parse(begin)?;
-        if let Some((name, _)) = front.origins.iter().find(|(name, _)| self.barred.contains(name)) {
+        if let Some((name, _)) = front.origins.iter().find(|(name, _)| self.barred.contains(&name.tag())) {
             let detail = format!(
                 "the snapshot from {} may contain writes from {name}, which may not write to this tree on \
                  the receiver; seed from a peer without those writes, or change the rights of {name} on the \

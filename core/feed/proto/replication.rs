@@ -207,6 +207,9 @@ pub struct Welcome {
     /// otherwise 0. A caller that was restored from a backup must not reuse their offsets.
     #[prost(uint64, tag = "17")]
     pub received: u64,
+    /// In the Welcome that accepts an offered link: the hub's message to the edge site (docs/internals/format.md).
+    #[prost(bytes = "bytes", tag = "18")]
+    pub hub_message: ::prost::bytes::Bytes,
 }
 /// The conditions under which the shipper sends a snapshot instead of pages.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -582,6 +585,9 @@ pub struct RetirementBulletin {
     /// The inquiries that `standings` answers.
     #[prost(fixed64, repeated, tag = "5")]
     pub answered: ::prost::alloc::vec::Vec<u64>,
+    /// Set if there are notices, and the site reads more than 256 of them. Release 0.6 ignores further ones.
+    #[prost(bool, tag = "6")]
+    pub reads_all_notices: bool,
 }
 /// An operator's decision to retire or readmit a site. For each site, the notice with the highest number counts, and of
 /// those the one whose issuer has the greatest name.
@@ -760,6 +766,9 @@ pub struct DigestRequest {
     /// the capability "repair".
     #[prost(bytes = "bytes", repeated, tag = "5")]
     pub keys: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+    /// In an offer of the link: the edge site's report to its hub (docs/internals/format.md).
+    #[prost(bytes = "bytes", tag = "6")]
+    pub edge_report: ::prost::bytes::Bytes,
 }
 /// The sums over the live entries of each range, all taken at the same moment.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -28,8 +28,12 @@ pub const BLOCK_BYTES: usize = 256 * 1024;
 pub const MAX_PARTITIONS: u16 = 64;
 /// The default number of partitions of a tree.
 pub const DEFAULT_PARTITIONS: u16 = 8;
-/// The maximum number of sites that a site can know. This limits the dependency vector of a block to 4 KiB.
+/// The maximum number of sites that take part in one tree, apart from edge sites that only read it. This limits the
+/// dependency vector of a block to 4 KiB.
 pub const MAX_KNOWN_CLUSTERS: usize = 256;
+/// The maximum number of peers of a site that are not sealed, and of the retirements that it knows. Each peer costs a
+/// connection, and the notices of all retirements must fit into one report.
+pub const MAX_PEERS: usize = 4_096;
 /// The maximum number of trees that one batch writes to. Each tree adds 8 bytes to every record of the batch.
 pub const MAX_BATCH_TREES: usize = 16;
 /// The maximum number of prefixes that select which keys of a tree a site holds. Every key of a block is looked up

@@ -72,12 +72,7 @@ pub fn run(command: &CertificatesCommand, out: &mut dyn Write) -> Result<(), Com
             Ok(())
         }
         CertificatesCommand::Issue { folder, cluster, dns, days, renew: true } => {
-            let files = site_files(folder, cluster)?;
-            if let Some(file) = [&files.key, &files.certificate].into_iter().find(|file| !file.exists()) {
-                return Err(failed(file, &"is missing; copy it back from the site, or leave out --renew"));
-            }
-            let files = issue(folder, cluster, dns, DAY * *days)?;
-            update_site_folder(&folder.join("..").join(cluster), cluster, &files)?;
+            let files = reissue(folder, cluster, dns, *days)?;
             writeln!(
                 out,
                 "renewed {}; copy it over the old file on {cluster}, which loads it within 10 seconds",
@@ -86,6 +81,21 @@ pub fn run(command: &CertificatesCommand, out: &mut dyn Write) -> Result<(), Com
             Ok(())
         }
     }
+}
+
+/// Renews a site's certificate for the default time, and returns it as PEM.
+pub(crate) fn renew(folder: &Path, cluster: &str) -> Result<String, CommandFailure> {
+    whole_file::read(&reissue(folder, cluster, &[], DEFAULT_DAYS)?.certificate)
+}
+
+fn reissue(folder: &Path, cluster: &str, dns: &[String], days: u32) -> Result<TlsFiles, CommandFailure> {
+    let files = site_files(folder, cluster)?;
+    if let Some(file) = [&files.key, &files.certificate].into_iter().find(|file| !file.exists()) {
+        return Err(failed(file, &"is missing, and a renewal needs it; copy it back from the site"));
+    }
+    let files = issue(folder, cluster, dns, DAY * days)?;
+    update_site_folder(&folder.join("..").join(cluster), cluster, &files)?;
+    Ok(files)
 }
 
 /// Replaces the certificate in the folder that `init` wrote for a site, so that a recovery does not start with an expired one.

@@ -2,6 +2,7 @@
 //! because `tidewire` re-exports those two modules whole.
 
 pub use tidewire_mailbox::{BundleReader, Secret};
+pub use tidewire_source::matches_tree;
 
 pub use crate::cluster::api::backups::open_backup;
 pub use crate::cluster::backup::{
@@ -18,3 +19,4 @@ pub use crate::config::members::Members;
 pub use crate::config::plugins::Types;
 pub use crate::config::print::{example_with, show_with};
 pub use crate::config::sections::sink::TRANSACTION_WINDOW_BYTES;
+pub use crate::config::validation::peers::url_host;

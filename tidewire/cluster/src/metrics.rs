@@ -25,6 +25,17 @@ tidewire_core::metrics! {
         redis_connections: OptionalGauge = "tidewire_redis_connections",
     }
 
+    /// The series of a hub about all its edge sites.
+    pub(crate) struct EdgeSeries by [] {
+        /// Edge sites in a state. The states are `connected`, `away`, `overdue`, `paused` and `sealed`. With more than 100
+        /// edge sites, they and their trees have no series of their own.
+        sites: Gauge = "tidewire_edge_sites" by state,
+        /// Edge sites that have not applied new settings or a renewed certificate yet.
+        pending: Gauge = "tidewire_edge_sites_pending",
+        /// Seconds until the first certificate of an edge site expires.
+        certificate_seconds: OptionalGauge = "tidewire_edge_certificate_expires_seconds",
+    }
+
     /// The series of a site's disk.
     pub(crate) struct DiskSeries by [] {
         /// Free space on the disk that holds `data_dir`, measured at least every 5 seconds.

@@ -43,6 +43,7 @@ GET             /v1/admin/readers             named readers; DELETE .../{name}
 GET             /v1/admin/dead-letters/{sink} records that the sink's destination rejected
 GET             /v1/admin/trees/{tree}/dead-letters   records that cannot be applied; POST .../{dot}/replay, DELETE .../{dot}
 GET POST        /v1/admin/peers               POST .../{id}/pause|resume|complete|restart|reseed|seal|retire, DELETE .../{id}
+GET             /v1/admin/edges               the edge sites of a hub; POST .../{id}/set|renew
 GET             /v1/admin/nodes               the owner and the standbys; POST .../handover?to=, POST /v1/admin/stores/{name}/move|reclaim
 GET             /openapi.json                 the OpenAPI description, for client generators
 GET             /healthz /readyz /metrics     /readyz?sinks=false for load balancers

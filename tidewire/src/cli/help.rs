@@ -11,7 +11,7 @@ pub(super) const GROUPS: &[(&str, &[&str])] = &[
     ("Changes and streams", &["watch", "readers", "streams", "consume", "consumers"]),
     ("Import and export", &["load", "dump", "import", "sinks", "sources"]),
     ("Inspect", &["status", "problems", "doctor", "trace", "verify"]),
-    ("Manage sites", &["trees", "peers", "site", "nodes", "stores", "tokens"]),
+    ("Manage sites", &["trees", "peers", "edges", "site", "nodes", "stores", "tokens"]),
     ("Back up and repair", &["backup", "restore", "dead-letters", "wal", "gc"]),
     ("Tools", &["bench", "generate"]),
 ];

@@ -1,7 +1,7 @@
 //! [`Credentials`]: this site's certificate, its private key, and the certificate authorities that it trusts.
 
-use std::path::PathBuf;
-use std::sync::Arc;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 use rustls::client::Resumption;
@@ -15,8 +15,8 @@ use tidewire_core::error::{LinkError, LinkErrorKind};
 use tidewire_core::transport::PeerIdentity;
 
 use super::authorities::Authorities;
-use super::certificate::identity_of;
-use super::details::Purpose;
+use super::certificate::{hosts_of, identity_of};
+use super::details::{CertificateDetails, Purpose};
 use super::explanation::explain;
 use super::inventory::Inventory;
 use super::renewal::{LastRenewal, Renewable, check_renewal};
@@ -49,6 +49,15 @@ struct Loaded {
     identity: PeerIdentity,
     server: Arc<ServerConfig>,
     client: Arc<ClientConfig>,
+}
+
+/// The last successful verification of a connection's certificate.
+#[derive(Default)]
+pub(crate) struct Verification {
+    /// The files that it was based on.
+    by: Weak<Loaded>,
+    /// When the next certificate of the chain or of the authorities expires.
+    until_ms: u64,
 }
 
 /// This site's certificate and the authorities that it trusts. Each new connection uses the most recently loaded files.
@@ -115,12 +124,60 @@ impl Credentials {
         }
     }
 
-    /// Verifies a client's certificate again, against the current authorities and the current time.
-    #[cfg_attr(not(feature = "grpc"), expect(dead_code, reason = "only gRPC links use it"))]
-    pub(crate) fn check_caller(&self, chain: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
+    /// Verifies a client's certificate again, unless nothing has happened since the `last` time that could alter the result.
+    pub(crate) fn check_caller(
+        &self,
+        chain: &[CertificateDer<'_>],
+        last: &mut Verification,
+    ) -> Result<(), rustls::Error> {
         let [own, others @ ..] = chain else { return Err(rustls::Error::NoCertificatesPresented) };
-        let callers = self.loaded.lock().callers.clone();
-        callers.verify_client_cert(own, others, UnixTime::now()).map(|_| ())
+        let (loaded, now) = (self.loaded.lock().clone(), UnixTime::now());
+        let now_ms = now.as_secs().saturating_mul(1_000);
+        if now_ms < last.until_ms && last.by.as_ptr() == Arc::as_ptr(&loaded) {
+            return Ok(());
+        }
+        loaded.callers.verify_client_cert(own, others, now)?;
+        let details =
+            chain.iter().chain(&loaded.authorities.certificates).filter_map(CertificateDetails::parse);
+        let until_ms = details.map(|details| details.expires_ms()).filter(|end| *end >= now_ms).min();
+        *last = Verification { by: Arc::downgrade(&loaded), until_ms: until_ms.unwrap_or(0) };
+        Ok(())
+    }
+
+    /// Returns the identity in another site's PEM certificate.
+    ///
+    /// # Errors
+    /// Returns a `Config` error if this site would refuse a caller that presents it.
+    pub fn identify_caller(&self, text: &str) -> Result<PeerIdentity, LinkError> {
+        let (label, ca) = (Path::new("the certificate"), self.files.ca.display().to_string());
+        let chain = pem::certificates(label, text.as_bytes())?;
+        let checked = self.check_caller(&chain, &mut Verification::default());
+        checked.map_err(|error| pem::unfit(label, &explain(&error, &ca)))?;
+        identity_of(&chain[0]).map_err(|error| pem::unfit(label, &error))
+    }
+
+    /// Replaces this site's certificate file with a renewal, unless that expires no later. Blocks while it writes.
+    ///
+    /// # Errors
+    /// Returns a `Config` error if the renewal has another key, lacks a name or has a new defect, or if the file cannot be
+    /// replaced. The previous certificate then stays in use.
+    pub fn install(&self, text: &str) -> Result<(), LinkError> {
+        let current = self.loaded.lock().clone();
+        let [_, key, ca] = current.texts.clone();
+        let files = TlsFiles { certificate: "the renewed certificate".into(), ..self.files.clone() };
+        let renewed = Loaded::of(&files, [text.into(), key, ca])?;
+        if renewed.identity.expires_ms <= current.identity.expires_ms {
+            return Ok(());
+        }
+        let names = |loaded: &Loaded| {
+            [hosts_of(&loaded.chain[0]).unwrap_or_default(), loaded.identity.uris.clone()].concat()
+        };
+        if let Some(name) = names(&current).iter().find(|name| !names(&renewed).contains(name)) {
+            return Err(pem::unfit(&files.certificate, &format!("lacks the name {name}")));
+        }
+        check_renewal(&current.report(&self.files), &renewed.report(&files))?;
+        pem::replace(&self.files.certificate, text)?;
+        self.refresh().map(drop)
     }
 
     /// Returns the configuration for incoming connections, which requires a client certificate.

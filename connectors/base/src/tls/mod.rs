@@ -41,4 +41,4 @@ pub use {
 };
 
 #[cfg(feature = "grpc")]
-pub(crate) use certificate::peer_identity;
+pub(crate) use {certificate::peer_identity, credentials::Verification};

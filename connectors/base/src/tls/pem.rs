@@ -1,5 +1,7 @@
-//! Reads certificates and keys from PEM files.
+//! Reads certificates and keys from PEM files, and replaces a certificate.
 
+use std::fs::File;
+use std::io::Write;
 use std::path::Path;
 
 use rustls::pki_types::pem::PemObject;
@@ -11,6 +13,22 @@ use crate::text_file;
 /// The contents of a file. Only this error has an I/O error as its source.
 pub(super) fn read(path: &Path) -> Result<Vec<u8>, LinkError> {
     text_file::read_bytes(path).map_err(|error| unfit(path, &"cannot be read").with_source(error))
+}
+
+/// Replaces a file in one step, and keeps its permissions. A link to the file stays a link.
+pub(super) fn replace(path: &Path, text: &str) -> Result<(), LinkError> {
+    #[expect(clippy::disallowed_methods, reason = "certificates are outside the data directory and its Disk")]
+    let replace = || {
+        let file = path.canonicalize()?;
+        let draft = file.with_added_extension("new");
+        let mut written = File::create(&draft)?;
+        written.write_all(text.as_bytes())?;
+        written.set_permissions(file.metadata()?.permissions())?;
+        written.sync_all()?;
+        std::fs::rename(&draft, &file)?;
+        File::open(file.parent().unwrap_or(&file))?.sync_all()
+    };
+    replace().map_err(|error| unfit(path, &format!("cannot be replaced: {error}")))
 }
 
 /// Returns the error for an unusable file.

@@ -1,6 +1,7 @@
 //! [`ReportPolicy`]: the peer settings that decide which sites count and whose reports are accepted.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use crate::id::ClusterId;
 
@@ -22,6 +23,8 @@ pub struct PeerRole {
 pub struct ReportPolicy {
     /// The peers that are not sealed.
     pub peers: BTreeMap<ClusterId, PeerRole>,
+    /// All edge sites of a hub, in a set that its trees share. Those that `peers` omits may not read the tree.
+    pub edge_sites: Arc<BTreeSet<ClusterId>>,
     /// The sealed sites. They do not count, and their reports are dropped.
     pub sealed: BTreeSet<ClusterId>,
     /// The peers that cannot answer, because they are behind a one-way mailbox. They get reports, but do not count.
@@ -35,7 +38,7 @@ impl ReportPolicy {
     pub(super) fn excludes(&self, site: &ClusterId) -> bool {
         self.sealed.contains(site)
             || self.unheard.contains(site)
-            || self.peers.get(site).is_some_and(|role| !role.may_read)
+            || self.peers.get(site).map_or_else(|| self.edge_sites.contains(site), |role| !role.may_read)
     }
 
     /// Returns whether a site counts because of its settings, even without a report.

@@ -74,6 +74,10 @@ impl ReportTable {
 
     /// Replaces the policy, and forgets the sites that it seals or removes. Returns whether it changed.
     pub(super) fn declare(&mut self, policy: ReportPolicy) -> bool {
+        // The other trees need not hear of each new edge site.
+        if let Some(known) = &mut self.policy {
+            known.edge_sites = policy.edge_sites.clone();
+        }
         if self.policy.as_ref() == Some(&policy) {
             return false;
         }

@@ -130,6 +130,8 @@ problem_kinds! {
 
     /// One end of a link refuses the other.
     LINK_REFUSED = "link_refused", Degraded;
+    /// Edge sites of this hub report a problem, or have not applied a change.
+    EDGE_SITES = "edge_sites", Degraded;
     /// A site with a valid certificate is calling, but is not a peer.
     UNKNOWN_CALLER = "unknown_caller", Notice;
     /// A link has pending records and delivers none.

@@ -131,6 +131,10 @@ key_families! {
     PEER = "peer/{peer}", Never, AfterLog, Refuse;
     /// When a peer with `expect_every` was last heard from, in decimal milliseconds since the Unix epoch.
     LAST_CONTACT = "last_contact/{peer}", Never, Omit, Reset;
+    /// On a hub, what head office [wants of an edge site](#edge-sites), and what that site last reported.
+    EDGE_SITE = "edge_site/{peer}", Never, AfterLog, Reset;
+    /// On an edge site, TOML: the [settings from its hubs](#edge-sites), and how far it has applied them.
+    EDGE_SETTINGS = "edge_settings", Never, AfterLog, Reset;
     /// TOML: the `notice` that counts for a retired or readmitted site, the `stage` that this site has reached, and the
     /// streams, consumers, sinks and sources that the site owned (`estates`).
     RETIREMENT = "retirement/{site}", Never, AfterLog, Refuse;

@@ -35,7 +35,9 @@ struct Families {
     /// The labels of the series of each declared metric, because a family cannot list them.
     series: SmallMap<&'static str, BTreeSet<Labels>>,
     /// The sites whose series are not rendered.
-    hidden_sites: Vec<String>,
+    hidden_sites: BTreeSet<String>,
+    /// The edge sites whose series, and those of their trees, are not rendered.
+    summarized_sites: BTreeSet<String>,
     /// Another registry that is rendered after this one.
     included: Option<Metrics>,
 }
@@ -109,7 +111,13 @@ impl Metrics {
     /// Its dead letters remain visible while there are any, because they need an operator.
     #[doc(hidden)]
     pub fn hide_sites(&self, sites: Vec<String>) {
-        self.0.lock().hidden_sites = sites;
+        self.0.lock().hidden_sites = sites.into_iter().collect();
+    }
+
+    /// Like [`hide_sites`](Self::hide_sites), but also for the trees with these names. Other series must stand for them.
+    #[doc(hidden)]
+    pub fn summarize_sites(&self, sites: BTreeSet<String>) {
+        self.0.lock().summarized_sites = sites;
     }
 
     /// Makes [`render`](Self::render) add the metrics of `other`, which must have different names.
@@ -127,24 +135,27 @@ impl Metrics {
             text.truncate(text.trim_end_matches("# EOF\n").len());
             text.push_str(&included.render());
         }
-        if families.hidden_sites.is_empty() {
+        if families.hidden_sites.is_empty() && families.summarized_sites.is_empty() {
             return text;
         }
         let is_hidden = |line: &str| {
             let has_dead_letters = line.starts_with("tidewire_dead_letters{") && !line.ends_with(" 0\n");
-            !has_dead_letters
-                && sites_of(line).any(|site| families.hidden_sites.iter().any(|hidden| hidden == site))
+            let hides = |(name, value): (&str, &str)| match name {
+                "origin" | "peer" | "site" => {
+                    families.hidden_sites.contains(value) || families.summarized_sites.contains(value)
+                }
+                _ => name == "tree" && families.summarized_sites.contains(value),
+            };
+            !has_dead_letters && labels_of(line).any(hides)
         };
         text.split_inclusive('\n').filter(|line| !is_hidden(line)).collect()
     }
 }
 
-/// Returns the sites that the labels of a rendered series name.
-fn sites_of(line: &str) -> impl Iterator<Item = &str> {
+/// Returns the names and values of the labels of a rendered series.
+fn labels_of(line: &str) -> impl Iterator<Item = (&str, &str)> {
     let labels = line.split(['{', ',', '}']).filter_map(|label| label.split_once('='));
-    labels
-        .filter(|(name, _)| matches!(*name, "origin" | "peer" | "site"))
-        .map(|(_, site)| site.trim_matches('"'))
+    labels.map(|(name, value)| (name, value.trim_matches('"')))
 }
 
 crate::metrics! {

@@ -30,6 +30,8 @@ pub enum GateReason {
     LogBehind,
     /// The log may not continue, because the site runs twice or because a peer may have later writes.
     LogRefused,
+    /// The tree is an edge site's copy of a tree that its hubs no longer send.
+    Withdrawn,
     /// The tree is an edge site's copy of a tree that it may only read.
     ReadOnly,
     /// The tree is in its first catch-up.
@@ -49,13 +51,14 @@ pub(super) enum Effect {
 }
 
 impl GateReason {
-    pub(super) const ALL: [Self; 10] = [
+    pub(super) const ALL: [Self; 11] = [
         Self::Retired,
         Self::Isolated,
         Self::RestoredBehind,
         Self::Restored,
         Self::LogBehind,
         Self::LogRefused,
+        Self::Withdrawn,
         Self::ReadOnly,
         Self::CatchingUp,
         Self::NewTree,
@@ -69,6 +72,7 @@ impl GateReason {
                 [None, None, refuse]
             }
             Self::RestoredBehind | Self::LogBehind => [wait, wait, refuse],
+            Self::Withdrawn => [refuse, refuse, refuse],
             Self::CatchingUp => [wait, wait, None],
             Self::NewTree => [wait, wait, wait],
             Self::Starting => [None, wait, None],

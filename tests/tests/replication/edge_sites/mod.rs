@@ -2,6 +2,7 @@
 
 mod collecting;
 mod fleet;
+mod head_office;
 mod restored_hub;
 mod reversed_links;
 

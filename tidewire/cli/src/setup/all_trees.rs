@@ -5,13 +5,14 @@ use std::io::Write;
 use serde_json::json;
 use tidewire_cluster::admin::Settings;
 use tidewire_cluster::admin::trees::{CreateTree, DeleteTree, ListTrees, RejoinTree, SetTree};
-use tidewire_cluster::config::TreeConfig;
+use tidewire_cluster::config::{EdgeSettings, TreeConfig};
 use tidewire_cluster::internal::tree_of;
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_core::cursors::SINK;
 use tidewire_core::error::{Error, ErrorKind};
 
 use super::all_sites::{print_lines, verdict};
+use super::edges::changes::change_all;
 use super::member_files::{EntryList, MemberFiles, SiteFiles, remove_tree};
 use super::refusal;
 use super::repair_plan::RepairPlan;
@@ -104,7 +105,7 @@ pub(crate) fn set(
     out: &mut dyn Write,
 ) -> Result<(), CommandFailure> {
     let (name, (mut files, _lock)) = (&request.tree, MemberFiles::locked("--all")?);
-    let survey = Survey::take(&files.profile, connection, SurveyDepth::Trees);
+    let mut survey = Survey::take(&files.profile, connection, SurveyDepth::Trees);
     check_unlisted(&survey, name, "change it there")?;
     let change = |report: &SiteReport| -> SiteResult {
         let later = report.client.call(request)?.parse()?.needs_restart;
@@ -123,7 +124,21 @@ pub(crate) fn set(
         }
         files.save_or_warn();
     }
-    print_results(survey, results, "change", connection, out)
+    let edit = |_: &str, settings: &mut EdgeSettings| {
+        for tree in settings.trees.iter_mut().filter(|tree| tree.name == *name) {
+            *tree = tree_of(settings_of(tree).into_iter().chain(request.settings.clone()).collect())?;
+        }
+        Ok(())
+    };
+    let mut edges = Vec::new();
+    let passed = results
+        .iter()
+        .any(Result::is_ok)
+        .then(|| change_all(&mut files, &survey, &edit, connection, &mut edges));
+    survey.edge.clear();
+    let printed = print_results(survey, results, "change", connection, out);
+    out.write_all(&edges)?;
+    printed.and(passed.unwrap_or(Ok(())))
 }
 
 /// Returns the end of the message about a changed tree.
@@ -152,6 +167,13 @@ pub(crate) fn delete(
         }
     }
     files.save()?;
+    // An edge site keeps its own tree, which it may still be writing.
+    let drop_it = |site: &str, settings: &mut EdgeSettings| {
+        settings.trees.retain(|tree| tree.name != *name || site == name);
+        Ok(())
+    };
+    change_all(&mut files, &survey, &drop_it, connection, out)?;
+    survey.edge.clear();
     let delete = |report: &SiteReport| {
         let result = report.client.call(request).or_else(|failure| {
             // The peers delete the tree too, so they do not need the rest of its log.

@@ -5,6 +5,7 @@ use std::io::Write;
 use clap::Args;
 use tidewire_cluster::terminal::{CommandFailure, on_one_line};
 
+use super::edges::changes as edge_changes;
 use super::member_files::{MemberFiles, SiteFiles};
 use super::repair_plan::{RepairPlan, RepairStep};
 use super::survey::{Survey, SurveyDepth};
@@ -18,7 +19,7 @@ const SETTLING_SECONDS: u32 = 20;
 /// The arguments of `doctor`.
 #[derive(Debug, Args)]
 pub struct DoctorArgs {
-    /// Complete each site's members.toml, and give the sites the peers and trees that they lack. Never deletes, retires
+    /// Complete each site's members.toml, and give the sites the peers, trees and edge sites' settings that they lack. Never deletes, retires
     /// or readmits anything, and changes no sink
     #[arg(long)]
     fix: bool,
@@ -50,6 +51,7 @@ pub fn doctor(args: &DoctorArgs, out: &mut dyn Write) -> Result<(), CommandFailu
     let plan = RepairPlan::new(files, &survey);
     let (mut findings, outdated) = (findings::all(&plan), plan.files.unsaved());
     findings.extend(tokens::check(&plan.files, &survey));
+    findings.extend(edge_changes::findings(&plan.files, &survey));
     if args.dry_run {
         changes.extend(outdated.iter().map(|file| format!("would update {}", file.display())));
         changes.extend(plan.steps().iter().map(|step| format!("would add {step}")));
@@ -111,6 +113,18 @@ fn fix(
         let mut plan = RepairPlan::new(files, &survey);
         changes.extend(plan.files.unsaved().iter().map(|file| format!("updated {}", file.display())));
         plan.files.save()?;
+        // A hub needs the trees and the peers before the settings that name them.
+        if plan.steps().is_empty() {
+            match edge_changes::repair(&mut plan.files, &survey) {
+                Ok(given) if given.iter().all(|line| changes.contains(line)) => {}
+                Ok(given) => {
+                    changes.extend(given);
+                    (files, seconds) = (plan.files, seconds.max(1));
+                    continue;
+                }
+                Err(failure) => failures.push(failure.to_string()),
+            }
+        }
         let steps = plan.steps();
         let mut problems = survey.reports.iter().flat_map(|report| &report.status.problems);
         let is_settled = seconds == 0

@@ -9,20 +9,21 @@ use std::io::Write;
 use clap::Args;
 use tidewire_cluster::admin::JsonText;
 use tidewire_cluster::admin::peers::{AddPeer, RemovePeer};
-use tidewire_cluster::config::{Peer, TreeConfig};
+use tidewire_cluster::config::{EdgeSettings, HubAddress, Peer, TreeConfig};
 use tidewire_cluster::retirement::RetirementStage;
-use tidewire_cluster::status::HomeStatus;
+use tidewire_cluster::status::{EdgeState, EdgeStatus, HomeStatus};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_core::small_map::SmallMap;
 
 use super::address::SiteAddress;
-use super::hub_addresses::HubUrl;
+use super::edges::hub_addresses::HubUrl;
+use super::edges::{changes, invitation};
 use super::member_files::{EntryList, MemberFiles, members_file};
 use super::repair_plan::RepairPlan;
 use super::site_config::SiteTemplate;
 use super::site_folder::{self, RESERVED_NAMES};
 use super::survey::{SiteReport, Survey, SurveyDepth, restriction};
-use super::{edge_site, findings, refusal};
+use super::{findings, refusal};
 use crate::client::{Connection, PlaintextOption, Profile, ProfileSite, wait};
 use crate::whole_file;
 
@@ -81,7 +82,7 @@ pub fn invite(args: &InviteArgs, out: &mut dyn Write) -> Result<(), CommandFailu
     }
     let files = RepairPlan::new(files, &survey).files;
     match &args.site {
-        Some(site) if args.edge => edge_site::add(files, &survey, site, (&args.reads, &args.hub_urls), out),
+        Some(site) if args.edge => invitation::add(files, &survey, site, (&args.reads, &args.hub_urls), out),
         Some(site) => add(files, &survey, site, out),
         None => cancel(files, &survey, name, out),
     }
@@ -100,6 +101,12 @@ fn add(
         edge.check_edge_of(&Peer::new(name, &entry.replication))?;
     }
     let is_running = survey.report(name).is_some();
+    let mut edges = survey.reports.iter().flat_map(|hub| &hub.status.edges);
+    if let Some(EdgeStatus { id, .. }) = edges.find(|edge| edge.state == EdgeState::Paused) {
+        return Err(refusal(&format!(
+            "the edge site {id} is paused, and {name} would accept it; resume or retire it first"
+        )));
+    }
     if !is_running {
         prepare_folder(&mut files, survey, site)?;
         writeln!(out, "wrote {}", files.profile.path(name).display())?;
@@ -119,9 +126,12 @@ fn add(
         }
         writeln!(out, "{} has {name} as a peer", report.site.name)?;
     }
-    if let Some(skipped) = survey.skipped_edge_sites() {
-        writeln!(out, "{skipped}; {name} gets their trees through the other sites")?;
-    }
+    let address = HubAddress::of(&Peer::new(name, &entry.replication));
+    let dial_it = |_: &str, settings: &mut EdgeSettings| {
+        settings.hubs.add_missing(&address);
+        Ok(())
+    };
+    changes::change_all(&mut files, survey, &dial_it, &Connection::default(), out)?;
     if is_running {
         writeln!(out, "{name} is already running")?;
         return Ok(());
@@ -259,7 +269,11 @@ fn prepare_folder(
     site_folder::reserve(profile, site.profile_entry(template.is_secured))?;
     // The operator may have edited the configuration since the first run, so it is written only once.
     let is_new = !site_folder::config_file(profile, &site.name).exists();
+    let edge_sites = changes::active_sites(files, survey);
     let own = files.sites.entry(site.name.clone()).or_default();
+    for peer in edge_sites.iter().filter_map(|name| survey.reports.iter().find_map(|hub| hub.peer(name))) {
+        own.members.peers.set_named(&peer.id, Some(peer));
+    }
     let listed = if is_new { &template.trees } else { &own.listed.trees };
     trees.retain(|tree| listed.named(&tree.name).is_none());
     own.members.invited = true;
@@ -314,12 +328,17 @@ fn cancel(
         site_folder::remove(profile, entry)?;
     }
     if entry.edge {
-        edge_site::remove_tree(&mut files, survey, name, out)?;
+        invitation::remove_tree(&mut files, survey, name, out)?;
     }
     files.profile.sites.retain(|site| site.name != name);
     files.sites.remove(name);
     files.sites.values_mut().for_each(|site| site.members.peers.set_named(name, None));
     files.save()?;
+    let forget_it = |_: &str, settings: &mut EdgeSettings| {
+        settings.hubs.set_named(name, None);
+        Ok(())
+    };
+    changes::change_all(&mut files, survey, &forget_it, &Connection::default(), out)?;
     writeln!(out, "removed {name} from all sites and from the profile; delete any copies of its folder")?;
     Ok(())
 }

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use serde::Deserialize;
-use tidewire_cluster::config::{ClusterConfig, Peer, SinkConfig, TreeConfig};
+use tidewire_cluster::config::{ClusterConfig, HubAddress, Peer, SinkConfig, TreeConfig};
 use tidewire_cluster::internal::Members;
 use tidewire_cluster::terminal::CommandFailure;
 
-use super::site_config::{peer_section, sink_section, tree_section};
+use super::site_config::{edge_section, peer_section, sink_section, tree_section};
 use super::site_folder::{check_empty, config_file};
-use crate::client::Profile;
+use crate::client::{Profile, ProfileSite};
 use crate::warning::warn;
 use crate::whole_file::{self, PUBLIC, SECRET};
 
@@ -31,7 +31,7 @@ pub(super) struct SiteFiles {
     /// The contents of `members.toml` on disk, if it exists.
     pub(super) saved: Option<Members>,
     pub(super) listed: ListedMembers,
-    /// All of `tidewire.toml`, if it can be parsed.
+    /// All of `tidewire.toml`, if it can be parsed and is not an edge site's.
     pub(super) config: Option<ClusterConfig>,
     /// False if the folder was moved to the site's machine, or if the profile was written by hand.
     pub(super) has_folder: bool,
@@ -59,6 +59,12 @@ pub(super) trait NamedEntry: Clone {
 }
 
 impl NamedEntry for Peer {
+    fn name(&self) -> &str {
+        &self.id
+    }
+}
+
+impl NamedEntry for HubAddress {
     fn name(&self) -> &str {
         &self.id
     }
@@ -92,19 +98,9 @@ impl<T: NamedEntry> EntryList<T> for Vec<T> {
 
 impl MemberFiles {
     pub(super) fn read(profile: Profile) -> Result<Self, CommandFailure> {
-        let mut sites = BTreeMap::new();
-        for name in profile.sites.iter().map(|site| &site.name) {
-            let (folder, file) = (profile.path(name), members_file(&profile, name));
-            let saved = file.exists().then(|| Members::read(&file)).transpose()?;
-            let config = whole_file::read(&config_file(&profile, name)).ok();
-            // Next to a profile that was written by hand, a directory of this name may serve another purpose.
-            let has_folder =
-                saved.is_some() || config.is_some() || folder.is_dir() && check_empty(&folder).is_ok();
-            let listed = config.as_ref().and_then(|text| toml::from_str(text).ok()).unwrap_or_default();
-            let config = config.and_then(|text| toml::from_str(&text).ok());
-            let members = saved.clone().unwrap_or_default();
-            sites.insert(name.clone(), SiteFiles { members, saved, listed, config, has_folder });
-        }
+        let sites =
+            profile.sites.iter().map(|site| Ok((site.name.clone(), SiteFiles::read(&profile, site)?)));
+        let sites = sites.collect::<Result<_, CommandFailure>>()?;
         Ok(Self { profile, sites })
     }
 
@@ -137,7 +133,9 @@ impl MemberFiles {
 
     /// Like [`hubs_mut`](Self::hubs_mut), with their names.
     pub(super) fn named_hubs_mut(&mut self) -> impl Iterator<Item = (&String, &mut SiteFiles)> {
-        self.sites.iter_mut().filter(|(name, _)| !self.profile.is_edge(name))
+        let hubs: Vec<&String> =
+            self.profile.sites.iter().filter(|site| !site.edge).map(|site| &site.name).collect();
+        self.sites.iter_mut().filter(move |(name, _)| hubs.contains(name))
     }
 
     /// Returns the sites that the profile or any file marks as retired.
@@ -154,7 +152,10 @@ impl MemberFiles {
             .filter(|site| site.name == name)
             .for_each(|site| site.retired = is_retired);
         // An edge site knows no other.
-        let is_told = |site: &str| !(self.profile.is_edge(site) && self.profile.is_edge(name));
+        let hubs: Vec<&String> =
+            self.profile.sites.iter().filter(|site| !site.edge).map(|site| &site.name).collect();
+        let is_edge = self.profile.is_edge(name);
+        let is_told = |site: &String| !is_edge || hubs.contains(&site);
         for (site, SiteFiles { members, .. }) in self.sites.iter_mut().filter(|(site, _)| is_told(site)) {
             members.retired.retain(|retired| retired != name);
             members.retired.extend((is_retired && site != name).then(|| name.to_owned()));
@@ -184,6 +185,17 @@ impl MemberFiles {
 }
 
 impl SiteFiles {
+    pub(super) fn read(profile: &Profile, site: &ProfileSite) -> Result<Self, CommandFailure> {
+        let (folder, file) = (profile.path(&site.name), members_file(profile, &site.name));
+        let saved = file.exists().then(|| Members::read(&file)).transpose()?;
+        let text = whole_file::read(&config_file(profile, &site.name)).ok();
+        // Next to a profile that was written by hand, a directory of this name may serve another purpose.
+        let has_folder = saved.is_some() || text.is_some() || folder.is_dir() && check_empty(&folder).is_ok();
+        let listed = text.as_ref().and_then(|text| toml::from_str(text).ok()).unwrap_or_default();
+        let config = text.filter(|_| !site.edge).and_then(|text| toml::from_str(&text).ok());
+        Ok(Self { members: saved.clone().unwrap_or_default(), saved, listed, config, has_folder })
+    }
+
     fn is_unsaved(&self) -> bool {
         self.has_folder && self.saved.as_ref() != Some(&self.members)
     }
@@ -227,6 +239,7 @@ pub(super) fn write(profile: &Profile, site: &str, members: &Members) -> Result<
     if !members.missed_deletions.is_empty() {
         text += &format!("missed_deletions = {}\n", toml::Value::from(members.missed_deletions.clone()));
     }
+    text.extend(members.edge.iter().map(edge_section));
     text.extend(members.peers.iter().map(peer_section));
     text.extend(members.trees.iter().map(tree_section));
     text.extend(members.sinks.iter().map(|sink| sink_section("sinks", sink)));

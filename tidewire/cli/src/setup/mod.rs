@@ -5,9 +5,8 @@ pub(crate) mod all_backups;
 pub(crate) mod all_sites;
 pub(crate) mod all_trees;
 mod doctor;
-mod edge_site;
+mod edges;
 mod findings;
-mod hub_addresses;
 mod init;
 mod invite;
 mod member_files;
@@ -27,6 +26,7 @@ use std::path::Path;
 use tidewire_cluster::terminal::CommandFailure;
 
 pub use self::doctor::{DoctorArgs, doctor};
+pub use self::edges::{EdgesCommand, edges};
 pub use self::init::{InitArgs, init};
 pub use self::invite::{InviteArgs, invite};
 pub use self::playground::{PlaygroundArgs, playground};

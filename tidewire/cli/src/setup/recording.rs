@@ -7,6 +7,7 @@ use tidewire_cluster::admin::trees::ListTrees;
 use tidewire_cluster::config::SinkConfig;
 use tidewire_cluster::terminal::CommandFailure;
 
+use super::edges::changes::follow_retirement;
 use super::member_files::{EntryList, MemberFiles, remove_tree, set_sink};
 use super::survey::{added_peers, added_sinks, created_trees};
 use crate::client::{Client, Connection};
@@ -133,6 +134,8 @@ pub(crate) fn set_retired(connection: &Connection, names: &[String], is_retired:
     if connection.resolve().is_ok_and(|access| access.site.is_some()) {
         MemberFiles::record(|files| {
             names.iter().for_each(|name| files.set_retired(name, is_retired));
+            files.save()?;
+            follow_retirement(files, connection, names, is_retired);
             Ok(())
         });
     }

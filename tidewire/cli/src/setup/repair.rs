@@ -7,6 +7,7 @@ use tidewire_cluster::internal::Members;
 use tidewire_cluster::terminal::CommandFailure;
 
 use super::all_trees::rejoin;
+use super::edges::changes::follow_retirement;
 use super::member_files::{EntryList, MemberFiles, members_file};
 use super::refusal;
 use super::repair_plan::{RepairPlan, RepairStep};
@@ -108,6 +109,9 @@ pub(crate) fn reconnect(
             step.run()?;
             steps.push(format!("added {step}"));
         }
+    }
+    if is_ready && !dry_run {
+        follow_retirement(&mut plan.files, connection, &[id.to_owned()], false);
     }
     Ok(is_ready)
 }

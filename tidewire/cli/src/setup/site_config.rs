@@ -1,7 +1,9 @@
 //! [`SiteTemplate`]: generates the text of a site's `tidewire.toml`. Does no I/O.
 
 use serde::Serialize;
-use tidewire_cluster::config::{ByteSize, ClusterConfig, Peer, SinkConfig, TreeConfig};
+use tidewire_cluster::config::{
+    ByteSize, ClusterConfig, EdgeSettings, HubAddress, Peer, SinkConfig, TreeConfig,
+};
 use tidewire_cluster::status::SharedSettings;
 use tidewire_cluster::terminal::CommandFailure;
 use toml::{Table, Value};
@@ -105,6 +107,20 @@ impl SiteTemplate {
 
 pub(super) fn peer_section(peer: &Peer) -> String {
     section("peers", &changed_settings(peer, &Peer::new("", "")))
+}
+
+pub(super) fn edge_section(settings: &EdgeSettings) -> String {
+    let mut text = format!("\n[edge]\nnumber = {}\n", settings.number);
+    text.extend(
+        settings
+            .trees
+            .iter()
+            .map(|tree| section("edge.trees", &changed_settings(tree, &TreeConfig::new("")))),
+    );
+    text.extend(
+        settings.hubs.iter().map(|hub| section("edge.hubs", &changed_settings(hub, &HubAddress::default()))),
+    );
+    text
 }
 
 pub(super) fn sink_section(list: &str, sink: &SinkConfig) -> String {

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use tidewire_cluster::admin::sinks::{AddedSinks, ListSinkSettings};
 use tidewire_cluster::admin::trees::{ListTrees, TreeList};
 use tidewire_cluster::config::{Dial, Peer, SinkConfig, TreeConfig};
-use tidewire_cluster::status::{Member, PeerSource, PeerState, Status, TreeMember, TreeSource};
+use tidewire_cluster::status::{EdgeStatus, Member, PeerSource, PeerState, Status, TreeMember, TreeSource};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_core::clock::{SystemClock, WallClock};
 
@@ -267,7 +267,12 @@ impl SiteReport {
     }
 
     pub(super) fn member(&self, site: &str) -> Option<&Member> {
-        self.status.members.iter().find(|member| member.id == site)
+        let members = &self.status.members;
+        members.binary_search_by(|member| member.id.as_str().cmp(site)).ok().map(|index| &members[index])
+    }
+
+    pub(super) fn edge(&self, site: &str) -> Option<&EdgeStatus> {
+        self.status.edges.iter().find(|edge| edge.id == site)
     }
 
     pub(super) fn peer(&self, site: &str) -> Option<&Peer> {
@@ -283,7 +288,8 @@ impl SiteReport {
     }
 
     pub(super) fn has_active_peer(&self, site: &str) -> bool {
-        self.active_peers().any(|peer| peer.id == site)
+        self.member(site).is_some_and(|member| !member.sealed && member.peer.is_some())
+            && !self.has_retired(site)
     }
 
     pub(super) fn replicates_with(&self, site: &str) -> bool {

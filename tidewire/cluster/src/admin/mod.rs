@@ -10,6 +10,7 @@
 //! This module must not use an HTTP library.
 
 pub mod dead_letters;
+pub mod edges;
 mod endpoint;
 pub mod maintenance;
 pub mod nodes;

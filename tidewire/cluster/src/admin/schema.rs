@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use crate::collected::Collected;
-use crate::config::SinkConfig;
+use crate::config::{EdgeSettings, SinkConfig};
 use crate::retirement::{RetirementReport, ReturnSummary};
 use crate::status::{
-    Member, NodeList, PeerStatus, ReaderStatus, SinkStatus, SinkTakeover, SourceStatus, TreeMember,
+    EdgeStatus, Member, NodeList, PeerStatus, ReaderStatus, SinkStatus, SinkTakeover, SourceStatus,
+    TreeMember,
 };
 
 /// The shape of a JSON value.
@@ -87,7 +88,7 @@ schemas! {
     u64, usize => Schema::Plain("integer");
     f64 => Schema::Plain("number");
     String => Schema::Plain("string");
-    Collected, Member, NodeList, PeerStatus, ReaderStatus, SinkConfig, SinkStatus, TreeMember => Schema::Plain("object");
+    Collected, EdgeSettings, EdgeStatus, Member, NodeList, PeerStatus, ReaderStatus, SinkConfig, SinkStatus, TreeMember => Schema::Plain("object");
     RetirementReport => Schema::Described("RetirementReport");
     ReturnSummary => Schema::Described("ReturnReport");
     SinkTakeover => Schema::Described("SinkTakeover");

@@ -2,8 +2,8 @@
 
 use super::endpoint::Flag;
 use super::{
-    Endpoint, Method, dead_letters, maintenance, nodes, peers, problems, readers, sinks, sources, streams,
-    trees,
+    Endpoint, Method, dead_letters, edges, maintenance, nodes, peers, problems, readers, sinks, sources,
+    streams, trees,
 };
 use crate::config::Role;
 
@@ -14,6 +14,7 @@ static FAMILIES: &[&[&Endpoint]] = &[
     streams::ENDPOINTS,
     dead_letters::ENDPOINTS,
     peers::ENDPOINTS,
+    edges::ENDPOINTS,
     readers::ENDPOINTS,
     nodes::ENDPOINTS,
     sources::ENDPOINTS,

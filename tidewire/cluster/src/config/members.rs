@@ -9,7 +9,7 @@ use tidewire_core::error::{Error, ErrorKind};
 #[cfg(feature = "server")]
 use tidewire_core::id::TreeName;
 
-use super::{ClusterConfig, ConfigError, Peer, Problem, SinkConfig, TreeConfig};
+use super::{ClusterConfig, ConfigError, EdgeSettings, Peer, Problem, SinkConfig, TreeConfig};
 
 /// The contents of `members.toml`. A site stores these itself, and needs the file only when it lacks its own records.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
@@ -21,6 +21,8 @@ pub struct Members {
     pub retired: Vec<String>,
     /// The trees that were deleted on all other sites while this one was retired. Only commands use it.
     pub missed_deletions: Vec<String>,
+    /// For an edge site, the settings that its hubs have been given.
+    pub edge: Option<EdgeSettings>,
     /// The peers that were added by command.
     pub peers: Vec<Peer>,
     /// The trees that were created by command.

@@ -10,6 +10,7 @@ pub(crate) mod admin;
 mod built_in_sources;
 mod declaration;
 mod difference;
+mod edge_settings;
 #[cfg(any(feature = "server", feature = "jsonl", feature = "http"))]
 mod event_sinks;
 #[cfg(feature = "server")]
@@ -43,7 +44,7 @@ mod stores;
 mod tests;
 #[cfg(feature = "server")]
 mod unreadable_sections;
-mod validation;
+pub(crate) mod validation;
 
 #[cfg(feature = "server")]
 pub(crate) use admin::peer::{check_empty_lists, mailbox_of_command, peer_with};
@@ -52,6 +53,7 @@ pub(crate) use admin::sink::{sink_of, sink_with, with_secrets};
 #[cfg(feature = "server")]
 pub(crate) use admin::tree::{tree_of, tree_with};
 pub(crate) use difference::needs_restart;
+pub use edge_settings::{EdgeSettings, HubAddress};
 #[cfg(feature = "server")]
 pub use file::load;
 pub(crate) use plugins::Types;
@@ -83,5 +85,5 @@ pub use tidewire_core::units::{ByteSize, HumanDuration};
 pub use tidewire_shipper::{Compression, Forward};
 pub use toml::Table;
 pub(crate) use validation::mailboxes::shared_address;
-pub(crate) use validation::peers::{certificate_names, mistakable};
+pub(crate) use validation::peers::{certificate_names, crowding, mistakable};
 pub(crate) use validation::transports::NO_GRPC;

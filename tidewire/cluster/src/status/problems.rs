@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    BackupStatus, Health, HealthProblem, HealthState, HomeStatus, LatencyStatus, ListenStatus, Member,
-    MemoryStatus, NodeStatus, PeerStatus, ProblemSeverity, SharedSettings, ShutdownReport, SinkStatus,
-    SourceStatus, TreeStatus, ValueStatus,
+    BackupStatus, EdgeStatus, EdgeSummary, Health, HealthProblem, HealthState, HomeStatus, LatencyStatus,
+    ListenStatus, Member, MemoryStatus, NodeStatus, PeerStatus, ProblemSeverity, SharedSettings,
+    ShutdownReport, SinkStatus, SourceStatus, TreeStatus, ValueStatus,
 };
 use crate::retirement::RetirementStatus;
 
@@ -60,6 +60,12 @@ pub struct Status {
     /// The known peers, and whether each is paused or sealed.
     #[serde(default)]
     pub members: Vec<Member>,
+    /// The edge sites, with the most pressing first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub edges: Vec<EdgeStatus>,
+    /// The totals of all edge sites, if a request has asked for only a page of them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub edge_summary: Option<EdgeSummary>,
     /// The sites that are retired or being retired.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub retirements: Vec<RetirementStatus>,
@@ -139,6 +145,7 @@ impl Status {
         self.sources.retain(|source| sees(&source.tree));
         (self.node, self.last_shutdown) = (None, None);
         self.members.clear();
+        self.edges.clear();
         self.listen.refused.clear();
         self.health.reasons.clear();
     }

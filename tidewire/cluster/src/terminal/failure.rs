@@ -43,6 +43,17 @@ impl CommandFailure {
         Self::new(2, &message.into())
     }
 
+    /// Condenses the error of a command-line parser to one line, without the usage text.
+    pub fn of_command_line(message: &str) -> Self {
+        let parts: Vec<&str> = message
+            .lines()
+            .map(|line| line.trim().trim_start_matches("error: "))
+            .take_while(|line| !line.starts_with("Usage:"))
+            .filter(|line| !line.is_empty() && !line.starts_with("For more information"))
+            .collect();
+        Self::usage(format!("{}; see `tidewire --help`", parts.join("; ").replace(":; ", ": ")))
+    }
+
     /// The server cannot be reached or fails.
     pub fn server(message: impl Into<String>) -> Self {
         Self::new(3, &message.into())

@@ -5,7 +5,7 @@
 
 mod files;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use axum::http::request::Parts;
@@ -28,6 +28,7 @@ use super::api::Api;
 use super::browsers;
 use super::config::HttpConfig;
 use super::json::{json_answer, json_body};
+use super::query::Query;
 use crate::history::{EVERY, History, Moment};
 
 /// How old a shared status may be.
@@ -62,7 +63,28 @@ pub(super) fn check_page(parts: &Parts, host: Option<&Authority>, config: &HttpC
 struct Taken {
     at: Instant,
     status: Status,
-    json: Bytes,
+    json: OnceLock<Bytes>,
+}
+
+/// The part of a recent status that a page asks for.
+struct StatusQuery {
+    /// How many edge sites to include, or `None` for all.
+    edges: Option<usize>,
+    edge_offset: usize,
+    edge_search: String,
+}
+
+impl StatusQuery {
+    /// Returns `None` unless the query accepts a recent status.
+    fn parse(query: Option<&str>) -> Option<Self> {
+        let mut query = Query::parse(query, &["recent", "edges", "edge_offset", "edge_search"]).ok()?;
+        let mut text = |name| query.take_text(name).ok().flatten().unwrap_or_default();
+        (text("recent") == "true").then(|| Self {
+            edges: text("edges").parse().ok(),
+            edge_offset: text("edge_offset").parse().unwrap_or(0),
+            edge_search: text("edge_search").to_lowercase(),
+        })
+    }
 }
 
 /// The cached data that all open pages share.
@@ -115,28 +137,33 @@ impl Api {
     pub(super) fn ui(&self, resource: UiResource, caller: Caller<'_>, query: Option<&str>) -> Response {
         match resource {
             UiResource::File(file) => file.answer(),
-            UiResource::Status if query == Some("recent=true") => self.recent_status(caller),
-            UiResource::Status => self.status(caller),
+            UiResource::Status => match StatusQuery::parse(query) {
+                Some(query) => self.recent_status(caller, &query),
+                None => self.status(caller),
+            },
             UiResource::History => self.history(caller),
         }
     }
 
     /// The status as it was at most a second ago: callers who ask at about the same time get the same one.
-    fn recent_status(&self, caller: Caller<'_>) -> Response {
+    fn recent_status(&self, caller: Caller<'_>, query: &StatusQuery) -> Response {
         let mut shared = self.ui.status.lock();
         let fresh = shared.take().filter(|taken| taken.at.elapsed() < RECENT);
         let taken = shared.insert(fresh.unwrap_or_else(|| {
             let mut status = self.site.status();
             status.listen.http.get_or_insert_with(|| self.config.address.to_string());
-            let json = serde_json::to_vec(&status).expect("plain data with text for keys always serializes");
-            Taken { at: Instant::now(), status, json: json.into() }
+            Taken { at: Instant::now(), status, json: OnceLock::new() }
         }));
-        if !caller.is_limited() {
-            return json_body(taken.json.clone());
+        if !caller.is_limited() && (query.edges.is_none() || taken.status.edges.is_empty()) {
+            let encode = || serde_json::to_vec(&taken.status).expect("plain data always serializes").into();
+            return json_body(taken.json.get_or_init(encode).clone());
         }
         let mut status = taken.status.clone();
         drop(shared);
         caller.narrow(&mut status);
+        if let Some(limit) = query.edges {
+            status.keep_page_of_edges(&query.edge_search, query.edge_offset, limit);
+        }
         json_answer(&status)
     }
 

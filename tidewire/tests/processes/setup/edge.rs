@@ -4,7 +4,7 @@ use super::super::proxies::Proxy;
 use super::Operator;
 
 /// A hub with the shops `one` and `two`, whose folders stay in `shop` as well.
-fn fleet(options: &str) -> Operator {
+pub(super) fn fleet(options: &str) -> Operator {
     let mut operator = Operator::new();
     operator.run(&format!("tidewire init shop hub=$a --tree catalogue {options}"));
     operator.run("cp -r shop/hub machines/; start hub");
@@ -40,16 +40,17 @@ fn an_invitation_of_an_edge_site_is_checked_and_can_be_repeated_and_cancelled() 
     operator.until("tidewire status", "2 edge sites: 2 connected");
     operator.fails("tidewire invite --cancel two", 1, "peers retire two");
 
-    // Commands for all sites neither reach the shops nor tell them about each other.
+    // Commands for all sites neither need the shops nor tell them about each other.
     operator.run("crash one");
-    for command in ["status --all", "trees create late --all", "doctor --fix", "invite second=$d"] {
+    for command in ["status --all", "trees create late --all", "doctor --fix"] {
         assert!(operator.run(&format!("tidewire {command}")).contains("skipped 2 edge sites"), "{command}");
     }
-    operator.fails("grep -E 'two|late|second' shop/one/*.toml", 1, "");
+    assert!(operator.run("tidewire invite second=$d").contains("changed the settings of 2 edge sites"));
+    operator.fails("grep -E 'two|late' shop/one/*.toml", 1, "");
     operator.run("start second; tidewire put two sale paid --at two");
     operator.until("tidewire get two sale --at second", "paid");
+    operator.until("tidewire status --at second", "2 edge sites: 1 away, 1 connected");
     operator.until("tidewire doctor --fix", "no problems found on hub, second");
-    operator.fails("tidewire peers list --at second | grep 'dials in'", 1, "");
 }
 
 #[test]

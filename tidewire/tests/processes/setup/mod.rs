@@ -4,6 +4,7 @@
 mod backups;
 mod doctor;
 mod edge;
+mod head_office;
 mod init;
 mod invite;
 mod playground;

@@ -12,7 +12,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
 use tokio_rustls::{Accept, TlsAcceptor};
 
-use crate::tls::{Credentials, peer_identity};
+use crate::tls::{Credentials, Verification, peer_identity};
 
 /// The first byte of a TLS connection: the type of a handshake record.
 const HANDSHAKE: u8 = 0x16;
@@ -32,7 +32,7 @@ pub(super) enum AcceptedStream {
     /// No bytes have arrived yet.
     New(TcpStream, TlsTerms),
     Handshake(Box<Accept<TcpStream>>, Arc<Credentials>),
-    Tls(Box<TlsStream<TcpStream>>, Arc<Credentials>),
+    Tls(Box<TlsStream<TcpStream>>, Arc<Credentials>, Verification),
     Plain(TcpStream),
     /// It was refused.
     Closed,
@@ -65,7 +65,7 @@ impl AcceptedStream {
                     *self = Self::Closed;
                     let stream = accepted?;
                     let identity = peer_identity(stream.get_ref().1)?;
-                    *self = Self::Tls(Box::new(stream), credentials);
+                    *self = Self::Tls(Box::new(stream), credentials, Verification::default());
                     return Poll::Ready(Ok(Some(identity)));
                 }
             }
@@ -73,10 +73,12 @@ impl AcceptedStream {
     }
 
     /// Fails once the caller's certificate has expired, or its authority is not trusted any more.
-    pub(super) fn check(&self) -> io::Result<()> {
-        let Self::Tls(stream, credentials) = self else { return Ok(()) };
+    pub(super) fn check(&mut self) -> io::Result<()> {
+        let Self::Tls(stream, credentials, last) = self else { return Ok(()) };
         let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
-        credentials.check_caller(chain).map_err(|error| io::Error::new(ErrorKind::ConnectionAborted, error))
+        credentials
+            .check_caller(chain, last)
+            .map_err(|error| io::Error::new(ErrorKind::ConnectionAborted, error))
     }
 
     /// Chooses TLS or plaintext from the first byte, which is `None` if the client has closed the connection.
@@ -99,7 +101,7 @@ impl AcceptedStream {
     pub(super) fn open(&mut self) -> io::Result<Pin<&mut dyn Stream>> {
         match self {
             Self::Plain(stream) => Ok(Pin::new(stream)),
-            Self::Tls(stream, _) => Ok(Pin::new(stream.as_mut())),
+            Self::Tls(stream, ..) => Ok(Pin::new(stream.as_mut())),
             Self::New(..) | Self::Handshake(..) | Self::Closed => Err(ErrorKind::NotConnected.into()),
         }
     }

@@ -11,6 +11,9 @@
 //!
 //! From the hub's first frame on, the link is an ordinary one on which the hub is the caller. An offer therefore grants
 //! nothing, and neither transports nor sessions know of it.
+//!
+//! The offer carries the shop's report, and the Welcome the hub's message. A side whose part changes causes a new offer,
+//! so neither needs a link or a timer of its own.
 
 mod offering;
 mod parking;
@@ -19,7 +22,7 @@ mod reversed;
 mod tests;
 
 pub use self::offering::{OfferError, await_use, offer};
-pub use self::parking::OfferedLinks;
+pub use self::parking::{HeardOffer, OfferedLinks};
 use super::wire::{Frame, frame::Body};
 
 /// The `bits` of a comparison request that offers its link. Older releases refuse it as malformed.

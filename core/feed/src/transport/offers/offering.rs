@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use tokio::time::timeout;
 
 use super::reversed::offered;
@@ -31,7 +32,7 @@ fn failure(link: &Link, kind: LinkErrorKind, what: &str) -> LinkError {
     LinkError::new(kind, format!("{}: {what}", link.remote))
 }
 
-/// Offers a link that `site` has just dialled, and waits until the peer has parked it.
+/// Offers a link that `site` has just dialled, and waits until the peer has parked it. Returns the peer's message.
 ///
 /// # Errors
 /// Fails if the peer refuses the offer or does not answer.
@@ -39,8 +40,9 @@ pub async fn offer(
     link: &mut Link,
     site: &ClusterId,
     boot: BootId,
+    edge_report: Bytes,
     round_trip: Duration,
-) -> Result<(), OfferError> {
+) -> Result<Bytes, OfferError> {
     let hello = wire::Hello {
         cluster: site.to_string(),
         boot_id: boot.get(),
@@ -48,14 +50,17 @@ pub async fn offer(
         protocol_max: PROTOCOLS.highest,
         ..wire::Hello::default()
     };
-    let request = wire::DigestRequest { hello: Some(hello), bits: OFFER_BITS, ..Default::default() };
+    let request =
+        wire::DigestRequest { hello: Some(hello), bits: OFFER_BITS, edge_report, ..Default::default() };
     let exchange = async {
         link.sender.send(Frame::new(0, Body::DigestRequest(request))).await?;
         link.receiver.receive().await
     };
     let reply = timeout(extend_timeout(REPLY_TIMEOUT, round_trip), exchange).await.unwrap_or(Ok(None))?;
     match reply.and_then(|frame| frame.body) {
-        Some(Body::Welcome(welcome)) if welcome.capabilities.iter().any(|name| name == ACCEPTED) => Ok(()),
+        Some(Body::Welcome(welcome)) if welcome.capabilities.iter().any(|name| name == ACCEPTED) => {
+            Ok(welcome.hub_message)
+        }
         Some(Body::Refusal(refusal)) => Err(OfferError::Refused(refusal)),
         Some(_) => Err(failure(link, LinkErrorKind::Protocol, "unexpected reply to an offered link").into()),
         None => Err(failure(link, LinkErrorKind::Unreachable, "no reply to an offered link").into()),

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
@@ -35,6 +36,19 @@ struct Queue {
     offers: u64,
     /// Whether a caller has given up since the last offer.
     was_missed: bool,
+    /// What the peer is told with each offer.
+    message: Bytes,
+    /// The newest offer, until it is read.
+    heard: Option<HeardOffer>,
+}
+
+/// What an offer shows about its sender.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HeardOffer {
+    /// Its report. Release 0.6 sends none, and reads no message.
+    pub report: Bytes,
+    /// When the certificate that it has presented expires, in milliseconds since 1970.
+    pub certificate_expires_ms: Option<u64>,
 }
 
 impl std::fmt::Debug for OfferedLinks {
@@ -49,18 +63,43 @@ impl OfferedLinks {
         Self { state: Arc::default(), changed: Arc::new(Latest::new(())), on_return: Arc::new(on_return) }
     }
 
+    /// Sets what the peer is told. If that changes, its parked link ends, so that it calls again.
+    pub fn set_message(&self, message: Bytes) {
+        if std::mem::replace(&mut self.state.lock().message, message.clone()) != message {
+            self.changed.set(());
+        }
+    }
+
+    /// Returns the newest offer, unless an earlier call has.
+    pub fn take_heard(&self) -> Option<HeardOffer> {
+        self.state.lock().heard.take()
+    }
+
     /// Accepts an offer of `peer`, and holds its link until a caller takes it, it ends, or a newer one replaces it. `is_permitted` is
     /// asked right before a caller gets the link, because the peer's settings may have changed.
-    pub async fn park(&self, peer: &ClusterId, mut link: Link, is_permitted: impl Fn(&Link) -> bool + Send) {
+    pub async fn park(
+        &self,
+        peer: &ClusterId,
+        mut link: Link,
+        report: Bytes,
+        is_permitted: impl Fn(&Link) -> bool + Send,
+    ) {
         link.receiver.admitted();
-        let welcome = wire::Welcome { capabilities: vec![ACCEPTED.to_owned()], ..wire::Welcome::default() };
+        let reads_message = !report.is_empty();
+        let message = || if reads_message { self.state.lock().message.clone() } else { Bytes::new() };
+        let expires_ms = link.receiver.identity().map(|identity| identity.expires_ms);
+        let certificate_expires_ms = expires_ms.filter(|time| (1..u64::MAX).contains(time));
+        self.state.lock().heard = Some(HeardOffer { report, certificate_expires_ms });
+        let (capabilities, sent) = (vec![ACCEPTED.to_owned()], message());
+        let welcome = wire::Welcome { capabilities, hub_message: sent.clone(), ..wire::Welcome::default() };
         if link.sender.send(Frame::new(0, Body::Welcome(welcome))).await.is_err() {
             return;
         }
         let (mut link, number, mut changes) = (taken(link), self.count_offer(peer), self.changed.follow());
         loop {
             changes.mark_seen();
-            if self.state.lock().offers != number || !is_permitted(&link) {
+            let is_replaced = self.state.lock().offers != number;
+            if is_replaced || message() != sent || !is_permitted(&link) {
                 return;
             }
             while let Some(caller) = self.next_caller() {

@@ -44,7 +44,7 @@ impl Reversed {
                 let parked = parked.clone();
                 hub.spawn("offer", async move {
                     if link.receiver.receive().await.is_ok_and(|frame| frame.as_ref().is_some_and(is_offer)) {
-                        parked.park(&id("answerer"), link, |_| true).await;
+                        parked.park(&id("answerer"), link, bytes::Bytes::new(), |_| true).await;
                     }
                 });
             }
@@ -56,7 +56,9 @@ impl Reversed {
         tokio::task::yield_now().await;
         let target = DialTarget { peer: id("dialler"), url: "mem://dialler".to_owned() };
         let mut link = self.network.endpoint(&id("answerer")).dial(&target).await.expect("the hub listens");
-        offer(&mut link, &id("answerer"), BootId::new(1), Duration::ZERO).await.expect("accepted");
+        offer(&mut link, &id("answerer"), BootId::new(1), bytes::Bytes::new(), Duration::ZERO)
+            .await
+            .expect("accepted");
         link
     }
 

@@ -14,6 +14,7 @@ mod batch;
 mod client_links;
 #[cfg(feature = "server")]
 mod dead_letters;
+mod edges;
 mod homes;
 #[cfg(feature = "server")]
 mod peer_commands;
@@ -149,10 +150,13 @@ impl Cluster {
     /// Updates the site's gauges and returns its metrics.
     pub fn metrics(&self) -> &Metrics {
         self.0.links.status();
-        for tree in self.trees() {
+        let (mut trees, unmeasured) = (self.trees(), self.0.links.unmeasured_sites());
+        trees.iter().for_each(|tree| show_dead_letters(&self.0.context.metrics, tree));
+        trees.retain(|tree| !unmeasured.contains(tree.identity().tree.as_str()));
+        self.0.context.metrics.summarize_sites(unmeasured);
+        for tree in trees {
             tree.size();
             tree.consumer_admin().show_consumers();
-            show_dead_letters(&self.0.context.metrics, &tree);
             show_stability(&self.0.context.metrics, &tree);
             self.0.retention.show_log_limits(&tree);
             show_saturation(&self.0.context.metrics, &tree);

@@ -7,6 +7,7 @@
 #[cfg(any(feature = "grpc", feature = "server"))]
 mod watch;
 
+use tidewire_core::error::{Error, ErrorKind};
 #[cfg(any(feature = "grpc", feature = "server"))]
 pub(super) use watch::CertificateWatch;
 #[cfg(any(feature = "grpc", feature = "server"))]
@@ -15,6 +16,26 @@ pub use watch::expiry_warning;
 #[cfg(not(any(feature = "grpc", feature = "server")))]
 #[derive(Default)]
 pub(super) struct CertificateWatch {}
+
+#[cfg(not(any(feature = "grpc", feature = "server")))]
+#[expect(clippy::unused_self, reason = "the other build has certificates")]
+impl CertificateWatch {
+    pub(super) fn identify(&self, _: &str) -> Result<tidewire_core::transport::PeerIdentity, Error> {
+        Err(no_certificate())
+    }
+
+    pub(super) fn install(
+        &self,
+        _: &tidewire_core::tasks::Tasks,
+        _: &str,
+    ) -> std::future::Ready<Result<(), Error>> {
+        std::future::ready(Err(no_certificate()))
+    }
+}
+
+fn no_certificate() -> Error {
+    Error::new(ErrorKind::Invalid, "this site has no [tls] settings")
+}
 
 const DAY: u64 = 24 * 3_600;
 /// How long before its expiry a certificate is reported as a health problem.

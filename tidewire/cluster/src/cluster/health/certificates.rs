@@ -1,6 +1,8 @@
 //! Turns the reports on all certificates in use into health problems and metrics, and reads their files again.
 
-use tidewire_connectors::tls::{CertificateReport, ChainRole, DefectKind, renew_now};
+use std::sync::Arc;
+
+use tidewire_connectors::tls::{CertificateReport, ChainRole, DefectKind, Renewable, renew_now};
 use tidewire_core::id::{SinkName, TreeName};
 use tidewire_core::small_map::SmallMap;
 
@@ -44,7 +46,8 @@ impl Cluster {
     #[doc(hidden)]
     pub async fn reread_certificates(&self) {
         let watch = &self.0.certificates;
-        let listeners = [watch.links.get().cloned(), watch.https.lock().clone(), watch.redis.lock().clone()];
+        let links = watch.links.get().map(|links| links.clone() as Arc<dyn Renewable>);
+        let listeners = [links, watch.https.lock().clone(), watch.redis.lock().clone()];
         for certificate in listeners.into_iter().flatten() {
             if self.0.context.tasks.blocking(move || renew_now(&*certificate)).await.is_err() {
                 return; // the site is stopping

@@ -11,7 +11,9 @@ impl Cluster {
     /// Updates the gauges that are derived from the site's problems.
     pub(in crate::cluster) fn show_health(&self) {
         // An alert on one kind must also fire while another problem explains it.
-        let (problems, metrics) = (self.problems_with_consequences(), &self.0.context.metrics);
+        let ((problems, edge_sites), metrics) =
+            (self.problems_with_consequences(&self.links()), &self.0.context.metrics);
+        edge_sites.show(metrics, &self.listed_edges(&edge_sites, &problems));
         let series = SiteSeries::new(metrics, []);
         let current = Health::of(&problems).state;
         for (state, name) in STATES {

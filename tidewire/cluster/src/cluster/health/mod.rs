@@ -18,7 +18,7 @@ pub(super) mod stalls;
 mod unchecked_sites;
 mod value_files;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use parking_lot::Mutex;
 use tidewire_core::causal::VersionVector;
@@ -29,6 +29,7 @@ use self::recreated_logs::RecreatedLogs;
 use self::stall_timers::StallTimers;
 use super::consumers::paused_consumers;
 use super::peers::clock_skew::culprit;
+use super::peers::edge_sites::status::EdgeSites;
 use super::peers::link_status::link_subject;
 use super::peers::site_links::{LinksByTree, links_by_tree};
 use super::site::{Tenure, panicked_tasks};
@@ -37,7 +38,7 @@ use super::trees::stability::{sites_without_report, stable_status};
 use crate::cluster::Cluster;
 use crate::status::problem_starts::ProblemStarts;
 use crate::status::{
-    Cause, DeadStatus, Health, HealthProblem, ListenStatus, LogStatus, PeerState, PeerStatus,
+    Cause, DeadStatus, EdgeStatus, Health, HealthProblem, ListenStatus, LogStatus, PeerState, PeerStatus,
     ProblemSeverity, ProblemSubject, Readiness, SagaStatus, SharedSettings, SinkStatus, SnapshotStatus,
     SourceStatus, Status, TreeStatus, UnattendedConsumerStatus, causes, problem_kinds,
 };
@@ -58,8 +59,10 @@ impl Cluster {
     /// Returns the current status of the site, with its trees, peers, sinks, sources, health and problems.
     pub fn status(&self) -> Status {
         let (peers, sinks, sources) = (self.links(), self.0.sinks.status(), self.sources());
-        let problems = levels::without_consequences(self.problems_of(&peers, &sinks, &sources));
-        let problems = RecreatedLogs::of(self, &peers).replace_consequences(problems);
+        let edge_sites = self.0.links.edge_sites(&peers);
+        let problems = levels::without_consequences(self.problems_of(&peers, &edge_sites, &sinks, &sources));
+        let edges = self.listed_edges(&edge_sites, &problems);
+        let problems = edge_sites.fold(RecreatedLogs::of(self, &peers).replace_consequences(problems));
         let redis = self.0.context.redis.lock().clone();
         #[cfg(feature = "server")]
         let (backup, latency) = (self.0.backups.backup_status(), self.0.latencies.status());
@@ -82,6 +85,8 @@ impl Cluster {
             trees: self.tree_statuses(&links_by_tree(&peers)),
             peers,
             members: self.peers(),
+            edges,
+            edge_summary: None,
             retirements: self.retirements(),
             sinks,
             sources,
@@ -116,17 +121,31 @@ impl Cluster {
     /// }
     /// ```
     pub fn problems(&self) -> Vec<HealthProblem> {
-        let problems = self.problems_by_tree();
-        RecreatedLogs::of(self, &self.links()).replace_consequences(problems)
+        let links = self.links();
+        let (problems, edge_sites) = self.problems_with_consequences(&links);
+        edge_sites.fold(
+            RecreatedLogs::of(self, &links).replace_consequences(levels::without_consequences(problems)),
+        )
+    }
+
+    pub(in crate::cluster) fn listed_edges(
+        &self,
+        sites: &EdgeSites,
+        problems: &[HealthProblem],
+    ) -> Vec<EdgeStatus> {
+        let retired: BTreeSet<String> =
+            self.retirements().into_iter().map(|retirement| retirement.id).collect();
+        sites.listed(problems, &|site| retired.contains(site))
     }
 
     /// Like [`problems`](Self::problems), but no report stands for several trees.
     pub(in crate::cluster) fn problems_by_tree(&self) -> Vec<HealthProblem> {
-        levels::without_consequences(self.problems_with_consequences())
+        levels::without_consequences(self.problems_with_consequences(&self.links()).0)
     }
 
-    fn problems_with_consequences(&self) -> Vec<HealthProblem> {
-        self.problems_of(&self.links(), &self.0.sinks.status(), &self.sources())
+    fn problems_with_consequences(&self, links: &[PeerStatus]) -> (Vec<HealthProblem>, EdgeSites) {
+        let edge_sites = self.0.links.edge_sites(links);
+        (self.problems_of(links, &edge_sites, &self.0.sinks.status(), &self.sources()), edge_sites)
     }
 
     /// Returns the status of the links. During catch-up after a restore, a log that went back is expected, so that
@@ -178,6 +197,7 @@ impl Cluster {
     fn problems_of(
         &self,
         links: &[PeerStatus],
+        edge_sites: &EdgeSites,
         sinks: &[SinkStatus],
         sources: &[SourceStatus],
     ) -> Vec<HealthProblem> {
@@ -198,7 +218,11 @@ impl Cluster {
             problems.extend(self.0.retirements.health_problems());
             problems.extend(self.0.homes.problems());
             problems.extend(self.0.links.transports.damage_problems());
-            problems.extend(links.iter().filter_map(refused_link));
+            problems.extend(
+                links.iter().filter(|link| !edge_sites.awaits_settings(link)).filter_map(refused_link),
+            );
+            problems.extend(edge_sites.problems());
+            problems.extend(self.withdrawn_trees());
             problems.extend(self.0.links.refused_origins());
             // The bundles of a damaged tree are read once it is repaired.
             problems.extend(

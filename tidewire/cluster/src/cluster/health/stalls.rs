@@ -68,7 +68,7 @@ impl Cluster {
                     &RecreatedLogs::of(&cluster, &links),
                 );
                 // This samples the positions, and notes when each problem begins and ends.
-                cluster.problems_by_tree();
+                cluster.report_to_hubs(cluster.problems_by_tree());
             }
         });
         // This loop writes to the metadata, which must not hold up the other.
@@ -232,11 +232,11 @@ impl Cluster {
 
     /// Describes a link that has made no progress, unless another health problem already does.
     fn stalled_link(&self, link: &PeerStatus, waited: Duration) -> Option<HealthProblem> {
-        let member = self.peers().into_iter().find(|member| member.id == link.id);
+        let note = self.0.links.note(&ClusterId::new(&link.id).ok()?);
         let cause = match (link.state, link.direction) {
             (PeerState::Refused, _) => return None,
-            _ if member.as_ref().is_some_and(|member| member.sealed) => return None,
-            (PeerState::Paused, _) if member.is_some_and(|member| member.paused) => &causes::links::PAUSED,
+            _ if note.sealed => return None,
+            (PeerState::Paused, _) if note.paused => &causes::links::PAUSED,
             _ if link.mailbox.is_some() => return self.0.links.stalled_mailbox_link(link, waited),
             // A seed is reported as `reseeding`, and ends by itself if no more of it arrives.
             (_, Direction::Receive) if self.is_seeding_here(link) => return None,

@@ -107,9 +107,9 @@ impl Links {
         let now = self.context.wall.now_millis();
         let state = self.state.lock();
         let sending = state.shippers.iter().map(|((peer, tree), shipper)| {
-            let pins = state.trees.get(tree).map_or(0, |enrolled| pinned(enrolled, peer));
+            let pins = || state.trees.get(tree).map_or(0, |enrolled| pinned(enrolled, peer));
             let transport = state.roll.peer(peer).ok().and_then(|peer| peer.transport.clone());
-            PeerStatus { transport, ..send_status(peer, tree, &shipper.status(), pins, now) }
+            PeerStatus { transport, ..send_status(peer, tree, &shipper.status(), &pins, now) }
         });
         let mut all: Vec<PeerStatus> = sending.collect();
         drop(state);
@@ -216,8 +216,14 @@ fn pinned(enrolled: &ReplicatedTree, peer: &ClusterId) -> u64 {
     })
 }
 
-fn send_status(peer: &ClusterId, tree: &TreeName, status: &ShipperStatus, pins: u64, now: u64) -> PeerStatus {
-    let paused = || format!("paused by the operator; {pins} bytes of the log are retained for it");
+fn send_status(
+    peer: &ClusterId,
+    tree: &TreeName,
+    status: &ShipperStatus,
+    pins: &dyn Fn() -> u64,
+    now: u64,
+) -> PeerStatus {
+    let paused = || format!("paused by the operator; {} bytes of the log are retained for it", pins());
     PeerStatus {
         id: peer.to_string(),
         tree: tree.to_string(),

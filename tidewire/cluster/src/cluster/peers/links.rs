@@ -1,5 +1,6 @@
 //! [`Links`]: runs the sending and receiving sides of replication for all trees and peers.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -11,6 +12,7 @@ use tidewire_core::gc::Keeper;
 use tidewire_core::id::{BootId, ClusterId, TreeName};
 use tidewire_core::latest::Latest;
 use tidewire_core::metrics::{BufferMetrics, Metrics};
+use tidewire_core::reports::ReportPolicy;
 use tidewire_core::sink::RetrySignal;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tasks::Tasks;
@@ -18,11 +20,13 @@ use tidewire_core::transport::{CertificateNames, DialTarget, PeerIdentity, Trans
 use tidewire_core::tree::{GateReason, LogView, Tree};
 use tidewire_shipper::{ShipperConfig, ShipperHandle, ShipperMetrics};
 
+use super::edge_sites::inbox::HubInbox;
+use super::edge_sites::records::EdgeRecords;
 use super::flow_control::FlowControl;
 use super::last_contacts::LastContacts;
 use super::mailboxes::Mailboxes;
 use super::offers::Offers;
-use super::registry::PeerRegistry;
+use super::registry::{PeerRegistry, TreeIndex};
 use super::reports;
 use super::rights::read_only_refusal;
 use super::transports::Transports;
@@ -54,31 +58,34 @@ pub(in crate::cluster) struct LinksState {
     pub(super) proofs: SmallMap<ClusterId, Arc<Latest<CertificateNames>>>,
     /// Whether the registry contains every peer from before this start.
     pub(in crate::cluster) complete: bool,
-    /// The names of all peers, for the answers to a Hello.
-    names: Arc<Mutex<Vec<ClusterId>>>,
+    pub(super) edges: EdgeRecords,
     /// The clock that learns who the peers are.
     clock: Option<Arc<HybridClock>>,
 }
 
 impl LinksState {
-    /// Declares its members to each tree, and updates the names of peers for the answers to a Hello.
-    pub(super) fn declare(&self) {
-        for (name, enrolled) in self.trees.iter().filter(|_| self.complete) {
-            enrolled.tree.declare_members(self.roll.members(name));
-            enrolled.tree.stream_admin().declare_receivers(self.roll.receivers(name));
+    /// Declares its members and their roles to a tree.
+    fn declare_to(&self, tree: &Tree, index: &TreeIndex<'_>) {
+        let (name, roll) = (&tree.identity().tree, index.for_tree(tree));
+        if self.complete {
+            tree.declare_members(roll.members(name));
+            tree.stream_admin().declare_receivers(roll.receivers(name));
         }
-        for (name, enrolled) in &self.trees {
-            let policy = reports::policy(&self.roll, name, self.complete);
-            let has_peers = policy.peers.values().any(|role| role.writes || role.is_sent_to);
-            enrolled.tree.declare_has_peers(has_peers);
-            enrolled.tree.declare_alone(self.complete && !has_peers);
-            let has_writers = policy.peers.values().any(|role| role.writes);
-            enrolled.tree.declare_only_writer(self.complete && !has_writers);
-            enrolled.tree.set_gate(GateReason::ReadOnly, read_only_refusal(&self.roll, name));
-            reports::declare_audience(&self.roll, &enrolled.tree);
-            enrolled.tree.reports().declare(policy);
-        }
-        let names: Vec<ClusterId> = self.roll.peers().map(|(id, _)| id.clone()).collect();
+        let policy = reports::policy(&roll, name, self.complete);
+        let has_peers = policy.peers.values().any(|role| role.writes || role.is_sent_to);
+        tree.declare_has_peers(has_peers);
+        tree.declare_alone(self.complete && !has_peers);
+        let has_writers = policy.peers.values().any(|role| role.writes);
+        tree.declare_only_writer(self.complete && !has_writers);
+        tree.set_gate(GateReason::ReadOnly, read_only_refusal(&roll, name));
+        reports::declare_audience(&roll, tree);
+        tree.reports().declare(ReportPolicy { edge_sites: index.edge_sites.clone(), ..policy });
+    }
+
+    /// Declares the peers to every tree and to the clock.
+    fn declare(&self) {
+        let index = TreeIndex::of(&self.roll);
+        self.trees.values().for_each(|enrolled| self.declare_to(&enrolled.tree, &index));
         // Sealed, paused and mailbox peers have no connection, so they cannot report their time.
         let speaking = self.roll.active().filter(|(_, peer, paused)| !paused && peer.mailbox.is_none());
         let (speaking, settings): (Vec<ClusterId>, Vec<&Peer>) =
@@ -93,7 +100,6 @@ impl LinksState {
             clock.allow_downtime(absence.unwrap_or_default());
             clock.declare_peers(Some(&speaking));
         }
-        *self.names.lock() = names;
     }
 }
 
@@ -107,11 +113,14 @@ pub(in crate::cluster) struct Links {
     pub(in crate::cluster) mailboxes: Mailboxes,
     pub(super) offers: Offers,
     pub(super) last_contacts: LastContacts,
+    pub(in crate::cluster) hub_inbox: Arc<HubInbox>,
+    /// Held while the records of edge sites are stored.
+    pub(super) storing_edges: tokio::sync::Mutex<()>,
     pub(in crate::cluster) shipper_metrics: ShipperMetrics,
     applier_metrics: ApplierMetrics,
     pub(in crate::cluster) flows: FlowControl,
     /// Whether peers are dialled by the addresses that are in their urls.
-    pub(super) dials_urls: bool,
+    pub(in crate::cluster) dials_urls: bool,
     /// Signalled when a peer is reached, so that others retry at once.
     pub(super) news: RetrySignal,
     /// Signalled when trees or peers were added, and when a peer says that it has sealed this site or refuses its log.
@@ -138,6 +147,8 @@ impl Links {
             mailboxes: Mailboxes::new(&context.types, &context.config()),
             offers: Offers::default(),
             last_contacts: LastContacts::default(),
+            hub_inbox: Arc::default(),
+            storing_edges: tokio::sync::Mutex::default(),
             shipper_metrics: ShipperMetrics::new(&context.metrics),
             applier_metrics: ApplierMetrics::new(&context.metrics),
             flows: FlowControl::default(),
@@ -150,15 +161,23 @@ impl Links {
         }
     }
 
+    /// Passes a change of the registry on to the trees, the clock and the edge sites.
+    pub(super) fn declare(&self, state: &LinksState) {
+        state.declare();
+        self.update_hub_messages(state);
+    }
+
     /// Starts to take links. Every peer is refused until it is allowed and its tree is enrolled.
     pub(in crate::cluster) async fn listen(&self, tasks: &Tasks, listed: &[Peer]) -> Result<(), Error> {
         let stored = PeerRegistry::read(self.context.meta.as_ref()).await?;
         self.last_contacts.load(self.context.meta.as_ref(), self.context.wall.now_millis()).await?;
+        self.load_edge_records().await?;
         // An embedding program adds its mailbox peers only after the start.
         if tidewire_mailbox::was_used(self.context.meta.as_ref()).await? {
             self.context.clock.guard_downtime();
         }
-        let is_unlisted = |peer: &&Peer| listed.iter().all(|other| other.id != peer.id);
+        let ids: BTreeSet<&String> = listed.iter().map(|peer| &peer.id).collect();
+        let is_unlisted = |peer: &&Peer| !ids.contains(&peer.id);
         let peers: Vec<&Peer> =
             stored.peers().map(|(_, peer)| peer).filter(is_unlisted).chain(listed).collect();
         let listener = self.mailboxes.listen(self.transports.listen(&peers).await?);
@@ -213,8 +232,7 @@ impl Links {
             return Err(Error::new(ErrorKind::NotFound, format!("tree {name} has just been deleted")));
         }
         keep_cursors(tasks, &name, cursors.clone());
-        reports::declare_audience(&state.roll, tree);
-        tree.reports().declare(reports::policy(&state.roll, &name, state.complete));
+        state.declare_to(tree, &TreeIndex::of(&state.roll));
         let names_failure = reports::keep_reporting(self.context.meta.clone(), tree, learned);
         let own = self.context.tree_settings(name.as_str());
         let settings = tidewire_applier::Settings {
@@ -256,7 +274,8 @@ impl Links {
         keep_collected(tasks, keeper);
         site_tree.replication.get_or_init(|| enrolled.clone());
         state.trees.insert(name, enrolled);
-        state.declare();
+        // The name may be that of a deleted tree, which the edge sites were told is no longer sent.
+        self.update_hub_messages(&state);
         Ok(())
     }
 
@@ -276,10 +295,14 @@ impl Links {
             }
             let mut state = self.state.lock();
             let place = (missing.peer.clone(), name);
-            // An edge site's links depend on no other edge site, and its return concerns only them.
+            // An edge site's return concerns only its own links.
             let is_edge = missing.settings.dial == Dial::In;
-            let known_clusters = self.known_clusters(&state, is_edge.then_some(&missing.enrolled.tree));
             let news = is_edge.then(|| self.transports.offered_by(&missing.settings).returned);
+            // A Hello names only the writers of its tree, because a hub has more peers than a Hello can hold.
+            let (log, me) = (missing.enrolled.tree.clone(), self.context.id.clone());
+            let known_clusters = Arc::new(move || {
+                log.origins().into_iter().map(|(name, _)| name).chain([me.clone()]).collect()
+            });
             let certificate = state.proofs.get(&missing.peer).cloned();
             let canary = self.context.tree_settings(place.1.as_str()).canary.get();
             let config = ShipperConfig {
@@ -322,21 +345,6 @@ impl Links {
         self.start_mailbox_receivers()
     }
 
-    /// Returns the source of the names in a Hello: this site and all its peers, or only the writers of one tree.
-    fn known_clusters(
-        &self,
-        state: &LinksState,
-        only_writers_of: Option<&Tree>,
-    ) -> Arc<dyn Fn() -> Vec<ClusterId> + Send + Sync> {
-        let (names, me) = (state.names.clone(), self.context.id.clone());
-        match only_writers_of.cloned() {
-            Some(tree) => Arc::new(move || {
-                tree.origins().into_iter().map(|(name, _)| name).chain([me.clone()]).collect()
-            }),
-            None => Arc::new(move || names.lock().iter().chain([&me]).cloned().collect()),
-        }
-    }
-
     fn missing(&self) -> Result<Vec<PendingShipper>, Error> {
         let state = self.state.lock();
         let mut missing = Vec::new();
@@ -349,7 +357,12 @@ impl Links {
             let wanted = |name: &TreeName| {
                 peer.gets(name) && !state.shippers.contains_key(&(id.clone(), name.clone()))
             };
-            for (_, enrolled) in state.trees.iter().filter(|(name, _)| wanted(name)) {
+            let names: BTreeSet<TreeName> = match peer.limited_trees() {
+                Some(names) => names.into_iter().filter_map(|name| TreeName::new(name).ok()).collect(),
+                None => state.trees.keys().cloned().collect(),
+            };
+            for enrolled in names.iter().filter(|name| wanted(name)).filter_map(|name| state.trees.get(name))
+            {
                 missing.push(PendingShipper {
                     peer: id.clone(),
                     settings: peer.clone(),

@@ -3,7 +3,7 @@
 pub(super) mod absences;
 mod certificate;
 pub(super) mod clock_skew;
-mod edge_sites;
+pub(super) mod edge_sites;
 pub(super) mod flow_control;
 mod joined_listener;
 mod last_contacts;

@@ -4,7 +4,7 @@
 //! by an admin command and stored in the metadata. Whether a peer is paused or sealed is stored for both
 //! kinds. A change takes effect only after it has been stored.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -12,10 +12,13 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::meta::{MetaChange, MetaStore, keys};
 use tidewire_core::small_map::SmallMap;
-use tidewire_core::tree::Members;
+use tidewire_core::tree::{LogView, Members, Tree};
 
-use crate::config::Peer;
+use crate::config::{Dial, Peer};
 use crate::status::{Member, PeerSource};
+
+/// The number of peers that an error message lists.
+const NAMED_PEERS: usize = 20;
 
 /// The stored facts about one cluster, as TOML.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
@@ -122,7 +125,9 @@ impl PeerRegistry {
     /// `NotFound`, with who is there.
     pub(in crate::cluster) fn peer(&self, id: &ClusterId) -> Result<&Peer, Error> {
         self.0.get(id).and_then(PeerEntry::peer).ok_or_else(|| {
-            let names: Vec<&str> = self.peers().map(|(id, _)| id.as_str()).collect();
+            let mut names: Vec<&str> =
+                self.peers().map(|(id, _)| id.as_str()).take(NAMED_PEERS + 1).collect();
+            names.iter_mut().skip(NAMED_PEERS).for_each(|name| *name = "and more");
             let there = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
             Error::new(ErrorKind::NotFound, format!("there is no peer {id}; known peers: {there}"))
         })
@@ -211,6 +216,42 @@ impl PeerRegistry {
             }),
         };
         self.0.iter().map(show).collect()
+    }
+}
+
+/// Finds the sites that matter to each tree. On a hub, that spares each tree the entries of a thousand other shops.
+pub(super) struct TreeIndex<'a> {
+    roll: &'a PeerRegistry,
+    /// All sites but the edge sites that are limited to some trees.
+    general: Vec<&'a ClusterId>,
+    by_tree: BTreeMap<&'a str, Vec<&'a ClusterId>>,
+    pub(super) edge_sites: Arc<BTreeSet<ClusterId>>,
+}
+
+impl<'a> TreeIndex<'a> {
+    pub(super) fn of(roll: &'a PeerRegistry) -> Self {
+        let (mut general, mut by_tree, mut edge_sites) =
+            (Vec::new(), BTreeMap::<_, Vec<_>>::new(), BTreeSet::new());
+        for (id, entry) in &roll.0 {
+            let Some(trees) = entry.peer().filter(|peer| peer.dial == Dial::In).and_then(Peer::limited_trees)
+            else {
+                general.push(id);
+                continue;
+            };
+            trees.into_iter().for_each(|tree| by_tree.entry(tree).or_default().push(id));
+            edge_sites.insert(id.clone());
+        }
+        Self { roll, general, by_tree, edge_sites: Arc::new(edge_sites) }
+    }
+
+    /// Returns the registry without the edge sites that neither exchange a tree nor have written to it.
+    pub(super) fn for_tree(&self, tree: &Tree) -> PeerRegistry {
+        let (origins, limited) = (tree.origins(), self.by_tree.get(tree.identity().tree.as_str()));
+        let ids = self.general.iter().chain(limited.into_iter().flatten()).copied();
+        let ids: BTreeSet<&ClusterId> = ids.chain(origins.iter().map(|(origin, _)| origin)).collect();
+        PeerRegistry(
+            ids.into_iter().filter_map(|id| Some((id.clone(), self.roll.get(id)?.clone()))).collect(),
+        )
     }
 }
 

@@ -40,9 +40,12 @@ impl Links {
                 support.into_iter().filter(|(_, names)| !names.is_empty()).map(|(peer, _)| peer.to_string()),
             );
             // A peer that only sends this tree never answers a shipper, but its first link has enrolled its log.
-            let roles = self.peer_roles(&enrolled.tree.identity().tree);
             let origins = LogView::origins(&enrolled.tree).into_iter().map(|(origin, _)| origin);
-            let senders = origins.filter(|origin| roles.get(origin).is_some_and(|role| !role.is_sent_to));
+            let (roll, name) = (&self.state.lock().roll, &enrolled.tree.identity().tree);
+            let senders = origins.filter(|origin| {
+                roll.get(origin)
+                    .is_some_and(|it| !it.note.sealed && it.peer().is_some_and(|peer| !peer.gets(name)))
+            });
             joined.extend(senders.map(|peer| peer.to_string()));
         }
         joined.into_iter().collect()
@@ -89,7 +92,7 @@ pub(super) fn policy(registry: &PeerRegistry, tree: &TreeName, complete: bool) -
     let peers = valid.chain(invalid).filter(|(id, _)| !sealed.contains(id)).collect();
     let unheard =
         registry.peers().filter(|(_, peer)| peer.is_never_heard()).map(|(id, _)| id.clone()).collect();
-    ReportPolicy { peers, sealed, unheard, starting: !complete }
+    ReportPolicy { peers, sealed, unheard, starting: !complete, ..ReportPolicy::default() }
 }
 
 /// Tells a tree's board which peers get only some reports, or none.

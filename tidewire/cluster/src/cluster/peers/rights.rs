@@ -15,9 +15,8 @@ impl Links {
     /// peer may forward the writes of the others.
     pub(in crate::cluster) async fn grant(&self, peers: &[Peer]) -> Result<(), Error> {
         let Some(server) = self.server() else { return Ok(()) };
-        for peer in peers {
-            server.grant(&ClusterId::new(&peer.id)?, peer.grants()).await;
-        }
+        let granted = peers.iter().map(|peer| Ok((ClusterId::new(&peer.id)?, peer.grants())));
+        server.grant_all(granted.collect::<Result<_, Error>>()?).await;
         Ok(())
     }
 

@@ -22,8 +22,9 @@ impl Links {
 
     pub(in crate::cluster) async fn replace_kept(&self, id: &ClusterId, peer: Peer) -> Result<(), Error> {
         let _one = self.changing.lock().await;
-        self.kept(id)?;
+        let before = self.kept(id)?;
         self.check_peer(&peer)?;
+        self.check_room(&peer)?;
         self.check_names(&peer)?;
         self.check_restricted_trees(&peer)?;
         self.check_mailboxes_are_own(&peer)?;
@@ -37,7 +38,7 @@ impl Links {
         self.let_in(id).await?;
         for enrolled in self.enrolled() {
             let is_sent = self.state.lock().roll.sends(id, &enrolled.tree.identity().tree);
-            if !is_sent {
+            if !is_sent && before.gets(&enrolled.tree.identity().tree) {
                 let _turn = enrolled.collecting.lock().await;
                 release(&enrolled.tree, &enrolled.cursors, &consumer(id)).await?;
             }

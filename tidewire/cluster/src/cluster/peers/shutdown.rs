@@ -56,6 +56,7 @@ impl Links {
         if let Some(enrolled) = enrolled {
             enrolled.applier.stop();
         }
+        self.update_hub_messages(&self.state.lock());
     }
 
     /// Stops every shipper of a tree and forgets it.

@@ -3,23 +3,23 @@
 //! Updates run one at a time, and each is stored durably before it takes effect. Links and log retention are
 //! then derived from the peer registry, so repeating the command completes an interrupted update.
 
-use std::collections::BTreeSet;
-
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
-use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
 use tidewire_shipper::ShipperHandle;
 
 use super::links::{Links, PEER, consumer};
 use super::registry::{PeerEntry, PeerRegistry, StoredPeer, store};
 use crate::cluster::log_maintenance::release;
 use crate::cluster::site_tree::replicated::ReplicatedTree;
-use crate::config::Peer;
+use crate::config::{Peer, crowding};
 use crate::status::causes::links as causes;
 use crate::status::{HealthProblem, Member, ProblemSubject};
 
 impl Links {
-    /// Loads the stored peers. The peers in `listed` replace stored peers with the same id.
+    /// Loads the stored peers, and admits them together with the `listed` ones, which replace stored peers with the same id.
+    ///
+    /// Trees learn their members only at the end: with a member missing, they would remove tombstones that are still needed
+    /// against its older writes.
     pub(in crate::cluster) async fn recall(&self, listed: &[Peer]) -> Result<(), Error> {
         let _one = self.changing.lock().await;
         let mut roll = PeerRegistry::read(self.context.meta.as_ref()).await?;
@@ -29,34 +29,26 @@ impl Links {
                 "a peer that was added at run time has invalid settings; nothing is replicated with it, \
                  and logs are still retained for it; remove it and add it again");
         }
-        self.state.lock().roll.remember(roll.clone());
-        self.state.lock().declare();
-        let ids = listed.iter().map(|peer| ClusterId::new(&peer.id)).collect::<Result<BTreeSet<_>, _>>()?;
-        let kept: Vec<_> = roll.peers().filter(|(id, _)| !ids.contains(*id)).collect();
+        self.state.lock().roll.remember(roll);
         self.bar(&doubtful.into_iter().map(|(id, _)| id).collect::<Vec<_>>()).await;
-        let all: Vec<Peer> = listed.iter().chain(kept.iter().map(|(_, peer)| *peer)).cloned().collect();
-        self.grant(&all).await?;
-        for id in &ids {
-            self.forget_kept(id).await?;
+        for peer in listed {
+            let id = ClusterId::new(&peer.id)?;
+            self.check_peer(peer)?;
+            self.transports.listen_for(peer).await?;
+            self.forget_kept(&id).await?;
+            self.state.lock().roll.list(&id, Some(peer.clone()));
         }
-        let sealed: Vec<ClusterId> = roll.sealed().cloned().collect();
+        let roll = {
+            let mut state = self.state.lock();
+            state.complete = true;
+            self.declare(&state);
+            state.roll.clone()
+        };
+        self.grant(&Vec::from_iter(roll.peers().map(|(_, peer)| peer.clone()))).await?;
         if let Some(server) = self.server() {
-            for id in &sealed {
-                server.seal(id).await;
-            }
+            server.recall_seals(&Vec::from_iter(roll.sealed().cloned()));
         }
-        for (id, _) in kept {
-            self.let_in(id).await?;
-        }
-        Ok(())
-    }
-
-    /// Marks the registry as containing every site from the metadata and the configuration. Trees learn their members
-    /// only then: with a member missing, they would remove tombstones that are still needed against its older writes.
-    pub(in crate::cluster) fn complete_roll(&self) {
-        let mut state = self.state.lock();
-        state.complete = true;
-        state.declare();
+        self.let_all_in(&Vec::from_iter(roll.peers().map(|(id, _)| id))).await
     }
 
     /// Validates a peer's settings.
@@ -90,8 +82,8 @@ impl Links {
     /// `Conflict` when it is listed already.
     pub(in crate::cluster) async fn list(&self, id: &ClusterId, peer: Peer) -> Result<(), Error> {
         let _one = self.changing.lock().await;
-        self.check_room(id)?;
         self.check_peer(&peer)?;
+        self.check_room(&peer)?;
         if self.entry(id).is_some_and(|entry| entry.listed.is_some()) {
             let said = format!("peer {id} already exists; remove it first");
             return Err(Error::new(ErrorKind::Conflict, said));
@@ -103,8 +95,8 @@ impl Links {
     /// The peer is listed from now on as it is given here.
     pub(in crate::cluster) async fn relist(&self, id: &ClusterId, peer: Peer) -> Result<(), Error> {
         let _one = self.changing.lock().await;
-        self.check_room(id)?;
         self.check_peer(&peer)?;
+        self.check_room(&peer)?;
         self.transports.listen_for(&peer).await?;
         self.take_over(id, peer).await
     }
@@ -114,7 +106,7 @@ impl Links {
         self.forget_kept(id).await?;
         self.end_shippers(id).await;
         self.state.lock().roll.list(id, Some(peer));
-        self.state.lock().declare();
+        self.declare(&self.state.lock());
         if let Some(server) = self.server().filter(|_| switches) {
             server.restart(id);
         }
@@ -133,8 +125,8 @@ impl Links {
     /// `Conflict` when there is one of that name.
     pub(in crate::cluster) async fn keep(&self, id: &ClusterId, peer: Peer) -> Result<(), Error> {
         let _one = self.changing.lock().await;
-        self.check_room(id)?;
         self.check_peer(&peer)?;
+        self.check_room(&peer)?;
         if self.demand_peer(id).is_ok() {
             let said = format!("peer {id} already exists; remove it first");
             return Err(Error::new(ErrorKind::Conflict, said));
@@ -166,7 +158,7 @@ impl Links {
         let note = self.note(id);
         self.remember(id, StoredPeer { sealed: note.sealed, ..StoredPeer::default() }).await?;
         self.state.lock().roll.list(id, None);
-        self.state.lock().declare();
+        self.declare(&self.state.lock());
         self.end_shippers(id).await;
         self.offers.end(id);
         if let Some(server) = self.server() {
@@ -179,6 +171,7 @@ impl Links {
         self.forget_mailboxes(id).await?;
         self.forget_support(id);
         self.last_contacts.forget(self.context.meta.as_ref(), id.as_str()).await?;
+        self.forget_edge_record(id).await?;
         self.withdraw_seeds().await?;
         tracing::info!(peer = %id, bytes = freed, "peer removed; released the log that was retained for it");
         Ok(freed)
@@ -222,7 +215,7 @@ impl Links {
         }
         let kept = self.note(id).kept;
         self.state.lock().roll.set_ignored(id, false);
-        self.state.lock().declare();
+        self.declare(&self.state.lock());
         self.remember(id, StoredPeer { kept, ..StoredPeer::default() }).await?;
         self.end_shippers(id).await;
         if let Some(server) = self.server() {
@@ -323,7 +316,7 @@ impl Links {
         self.state.lock().roll.peer(id).map(drop)
     }
 
-    fn active_peer(&self, id: &ClusterId) -> Result<(), Error> {
+    pub(super) fn active_peer(&self, id: &ClusterId) -> Result<(), Error> {
         self.demand_peer(id)?;
         if self.note(id).sealed {
             let said = format!("peer {id} is sealed; resume it to let it return");
@@ -332,14 +325,11 @@ impl Links {
         Ok(())
     }
 
-    fn check_room(&self, id: &ClusterId) -> Result<(), Error> {
+    /// Checks that the site and its trees have room for a new or changed peer. Sealed and retired peers take up none.
+    pub(super) fn check_room(&self, peer: &Peer) -> Result<(), Error> {
         let state = self.state.lock();
-        let others = state.roll.peers().filter(|(other, _)| *other != id).count();
-        if others + 1 >= MAX_KNOWN_CLUSTERS {
-            let said = format!("{others} peers are known; at most {} are allowed", MAX_KNOWN_CLUSTERS - 1);
-            return Err(Error::new(ErrorKind::Conflict, said));
-        }
-        Ok(())
+        let others = state.roll.active().map(|(_, other, _)| other).filter(|other| other.id != peer.id);
+        crowding(others.chain([peer])).map_or(Ok(()), |message| Err(Error::new(ErrorKind::Conflict, message)))
     }
 
     pub(super) async fn remember(&self, id: &ClusterId, note: StoredPeer) -> Result<(), Error> {
@@ -348,7 +338,7 @@ impl Links {
             store(&self.context.meta, id, &note).await?;
             let mut state = self.state.lock();
             state.roll.set_note(id, note);
-            state.declare();
+            self.declare(&state);
         }
         Ok(())
     }
@@ -365,21 +355,24 @@ impl Links {
 
     /// Admits a peer on the receiving side, according to its registry entry.
     pub(super) async fn let_in(&self, id: &ClusterId) -> Result<(), Error> {
-        let Some(entry) = self.entry(id) else { return Ok(()) };
-        let Some(peer) = entry.active() else {
-            tracing::info!(peer = %id,
-                "the peer is sealed or retired, or its stored settings are invalid; nothing is replicated with it");
-            return Ok(());
-        };
-        self.grant(std::slice::from_ref(peer)).await?;
-        if let Some(server) = self.server() {
+        self.let_all_in(&[id]).await
+    }
+
+    async fn let_all_in(&self, ids: &[&ClusterId]) -> Result<(), Error> {
+        let (mut admitted, mut peers) = (Vec::new(), Vec::new());
+        for (id, entry) in ids.iter().filter_map(|id| Some((*id, self.entry(id)?))) {
+            let Some(peer) = entry.active() else {
+                tracing::info!(peer = %id,
+                    "the peer is sealed or retired, or its stored settings are invalid; nothing is replicated with it");
+                continue;
+            };
+            admitted.push((id.clone(), peer.shipped(), entry.note.paused));
+            peers.push(peer.clone());
+        }
+        self.grant(&peers).await?;
+        if let Some(server) = self.server().filter(|_| !admitted.is_empty()) {
             self.expect_certificates(&server);
-            server.allow(id, peer.shipped());
-            if entry.note.paused {
-                server.pause(id);
-            } else {
-                server.resume(id);
-            }
+            server.allow_all(admitted);
         }
         Ok(())
     }

@@ -33,6 +33,7 @@ impl Links {
                 // The next round tries again. Until then, a restart only delays a warning.
                 let _best_effort = links.note_held_logs(&links.held_writes()).await;
                 let _best_effort = links.store_last_contacts().await;
+                let _best_effort = links.store_edge_records().await;
             }
         });
     }

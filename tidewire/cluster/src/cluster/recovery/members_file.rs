@@ -14,7 +14,7 @@ use tidewire_core::meta::keys;
 use super::Recovery;
 use crate::cluster::peers::registry::{self, PeerRegistry, StoredPeer};
 use crate::config::members::{Members, UnlistedTrees};
-use crate::config::{ClusterConfig, Peer};
+use crate::config::{ClusterConfig, Dial, EdgeSettings, Peer};
 
 /// The place of a site's `members.toml`, and the state of a rejoin that may be waiting for a newer one.
 #[derive(Clone, Debug)]
@@ -82,6 +82,12 @@ impl Recovery {
     pub(in crate::cluster) fn is_invited(&self) -> bool {
         let file = self.rejoin.file.as_ref();
         file.is_some_and(|file| Members::read(&file.path).is_ok_and(|members| members.invited))
+    }
+
+    /// Returns the settings that the file has for this edge site.
+    pub(in crate::cluster) fn recorded_edge_settings(&self) -> Option<EdgeSettings> {
+        let dials_out = self.context.config().peers.iter().any(|peer| peer.dial == Dial::Out);
+        Members::read(&self.rejoin.file.as_ref().filter(|_| dials_out)?.path).ok()?.edge
     }
 
     /// Returns whether the site runs from a folder that has the file.

@@ -1,6 +1,7 @@
 //! Applies a changed configuration while the cluster runs.
 
 mod connectors;
+pub(super) mod edge_site;
 
 use futures::StreamExt;
 use futures::future::BoxFuture;
@@ -32,7 +33,8 @@ impl Cluster {
     /// - the contents of certificate files, and of the secret files of sinks and mailboxes
     ///
     /// Other changes are not applied, and are listed in [`Reloaded::needs_restart`]. A tree that was removed from the
-    /// configuration is served until the next start.
+    /// configuration is served until the next start. On an edge site, the [settings from its hubs](Self::set_edge) still
+    /// override the trees and hubs of `config`.
     ///
     /// # Errors
     /// - `Invalid` if the configuration is invalid. Nothing is changed.
@@ -57,10 +59,12 @@ impl Cluster {
                 tracing::info!("an isolated site reloads only its limits, tokens and certificates");
                 return Ok(Reloaded { settings: self.reload_limits(&config), ..Reloaded::default() });
             }
-            let mut config = self.with_created_trees(config)?;
+            let listed = self.with_created_trees(config)?;
+            let mut config = self.with_edge_settings(listed.clone())?;
             self.check_unlisted_sinks(&config).await?;
             self.0.sources.check_no_slot_is_abandoned(&config.sources)?;
-            self.reload_node(&config).await?;
+            self.reload_node(&listed).await?;
+            self.keep_listed(&listed);
             let settings = self.reload_limits(&config);
             self.take_over_list(&mut config).await?;
             let running = self.0.context.config();

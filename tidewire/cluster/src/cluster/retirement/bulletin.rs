@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidewire_core::id::{ClusterId, Hlc};
-use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
+use tidewire_core::limits::{MAX_KNOWN_CLUSTERS, MAX_PEERS};
 use tidewire_core::reports::attachments;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::wire;
@@ -64,6 +64,8 @@ pub(super) struct Bulletin {
     pub(super) inquiry: Option<Inquiry>,
     /// The inquiries that `standings` answers.
     pub(super) answered: BTreeSet<u64>,
+    /// Whether another site has notices, and would ignore those after the first 256, as release 0.6 does.
+    pub(super) cuts_notices: bool,
 }
 
 impl Bulletin {
@@ -96,6 +98,7 @@ impl Bulletin {
             inquiry: self.inquiry.as_ref().map_or(0, |inquiry| inquiry.id),
             inquired: inquired.map(ToString::to_string).collect(),
             answered: self.answered.iter().copied().collect(),
+            reads_all_notices: !self.notices.is_empty(),
         }
     }
 
@@ -129,10 +132,11 @@ impl Bulletin {
         let inquired = bulletin.inquired.iter().take(MAX_KNOWN_CLUSTERS);
         let sites = inquired.filter_map(|site| ClusterId::new(site).ok()).collect();
         Self {
-            notices: bulletin.notices.iter().take(MAX_KNOWN_CLUSTERS).filter_map(Notice::from_wire).collect(),
-            standings: bulletin.standings.iter().take(2 * MAX_KNOWN_CLUSTERS).filter_map(standing).collect(),
+            notices: bulletin.notices.iter().take(MAX_PEERS).filter_map(Notice::from_wire).collect(),
+            standings: bulletin.standings.iter().take(2 * MAX_PEERS).filter_map(standing).collect(),
             inquiry: (bulletin.inquiry != 0).then_some(Inquiry { id: bulletin.inquiry, sites }),
             answered: bulletin.answered.iter().take(MAX_KNOWN_CLUSTERS).copied().collect(),
+            cuts_notices: !bulletin.reads_all_notices && !bulletin.notices.is_empty(),
         }
     }
 }

@@ -257,6 +257,9 @@ impl Retirements {
                     "too many sites have been retired; use `peers seal`",
                 ));
             }
+            if table.get(site).is_none() {
+                inbox.check_all_read(table.records().count() + heirs.len())?;
+            }
             let known = table.get(site).map(|record| &record.notice).into_iter().chain(inbox.heard.keys());
             let readmissions = known.filter(|notice| notice.site == *site);
             let after =

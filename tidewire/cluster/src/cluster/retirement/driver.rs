@@ -347,7 +347,7 @@ impl Retirements {
         before: &mut SmallMap<(ClusterId, Incarnation), LevellingRequest>,
         now: &mut SmallMap<(ClusterId, Incarnation), LevellingRequest>,
     ) {
-        for (tree, level) in inbox.trees.iter().zip(&progress.levels).filter(|(_, level)| level.fetches) {
+        for (tree, level) in inbox.with_trees(&progress.levels).filter(|(_, level)| level.fetches) {
             let key = (progress.lost.clone(), tree.enrolled.tree.identity().incarnation);
             let request = before.remove(&key).unwrap_or_else(|| {
                 let request = tree.enrolled.applier.level(&progress.lost);
@@ -367,7 +367,7 @@ impl Retirements {
         let is_sealed = record.stage >= RetirementStage::Sealed;
         let has_waited = is_sealed && self.quiet(&progress.lost) >= PATIENCE;
         let shown = Arc::new(progress.shown_parts(has_waited));
-        for (tree, level) in inbox.trees.iter().zip(&progress.levels) {
+        for (tree, level) in inbox.with_trees(&progress.levels) {
             let is_exhausted = !level.fetches && (level.has_all_answers() || has_waited);
             tree.enrolled.applier.set_exhausted(&progress.lost, is_exhausted.then(|| shown.clone()));
         }

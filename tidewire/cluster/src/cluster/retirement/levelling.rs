@@ -45,11 +45,14 @@ pub(super) enum Evidence<'a> {
 }
 
 impl Evidence<'_> {
-    fn is_in(self, bulletin: &Bulletin) -> bool {
+    /// A notice that this site's `own` bulletin leaves out does not concern the tree.
+    fn is_in(self, bulletin: &Bulletin, own: &Bulletin) -> bool {
         match self {
             Self::Answer(inquiry) => bulletin.answered.contains(&inquiry),
             Self::Notices(notices) => {
-                notices.iter().all(|notice| bulletin.notices.iter().any(|theirs| theirs.confirms(notice)))
+                let mut notices =
+                    notices.iter().filter(|notice| own.notices.iter().any(|it| it.site == notice.site));
+                notices.all(|notice| bulletin.notices.iter().any(|theirs| theirs.confirms(notice)))
             }
         }
     }
@@ -82,7 +85,7 @@ impl TreeSurvey {
             let site = survivor.site.clone();
             let is_asked = matches!(evidence, Evidence::Answer(_)) && site != self.own.site;
             match survivor.bulletin.standings.get(lost) {
-                Some(standing) if evidence.is_in(&survivor.bulletin) => {
+                Some(standing) if evidence.is_in(&survivor.bulletin, &self.own.bulletin) => {
                     let would_decline = is_asked && standing.refuses_forwarded && !is_bystander(standing);
                     obstacles.extend(would_decline.then_some(Obstacle::Declines(site)));
                     counted.push((survivor, standing));

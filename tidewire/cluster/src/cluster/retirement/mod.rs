@@ -31,5 +31,6 @@ mod survey;
 mod table;
 #[cfg(test)]
 mod tests;
+mod topics;
 
 pub(super) use driver::Retirements;

@@ -44,7 +44,8 @@ impl Progress {
         surveys: &[TreeSurvey],
         evidence: Evidence<'_>,
     ) -> Self {
-        let levels = surveys.iter().map(|survey| survey.level(lost, evidence)).collect();
+        let concerned = surveys.iter().filter(|survey| survey.own.bulletin.standings.contains_key(lost));
+        let levels = concerned.map(|survey| survey.level(lost, evidence)).collect();
         Self { lost: lost.clone(), heir: heir.clone(), levels }
     }
 

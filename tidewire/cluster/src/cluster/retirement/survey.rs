@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, Hlc, TreeName};
 use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
 use tidewire_core::record::Interest;
@@ -13,11 +14,12 @@ use tidewire_shipper::{ShipError, ShipperHandle};
 
 use super::bulletin::{ATTACHMENT, Bulletin, Inquiry, SurvivorPosition};
 use super::driver::Retirements;
-use super::levelling::{Survivor, TreeSurvey};
+use super::levelling::{Level, Survivor, TreeSurvey};
 use super::notice::Notice;
-use super::table::{HeardNotices, NoticeTable};
+use super::table::{HeardNotices, NoticeRecord, NoticeTable};
+use super::topics::Topics;
 use crate::cluster::site_tree::replicated::ReplicatedTree;
-use crate::config::Peer;
+use crate::config::{Dial, Peer};
 use crate::retirement::RetirementStage;
 use crate::status::Member;
 
@@ -31,7 +33,7 @@ pub(super) struct TreeBulletins {
 pub(super) struct Inbox {
     pub(super) trees: Vec<TreeBulletins>,
     pub(super) heard: HeardNotices,
-    members: Vec<Member>,
+    pub(super) members: Vec<Member>,
 }
 
 impl Inbox {
@@ -41,7 +43,41 @@ impl Inbox {
     }
 
     fn member(&self, site: &ClusterId) -> Option<&Member> {
-        self.members.iter().find(|member| member.id == site.as_str())
+        let index = self.members.binary_search_by(|member| member.id.as_str().cmp(site.as_str())).ok()?;
+        Some(&self.members[index])
+    }
+
+    /// Returns the trees that an edge site writes, or `None` if `site` is not an edge site with limited rights.
+    pub(super) fn trees_of_edge(&self, site: &ClusterId) -> Option<BTreeSet<TreeName>> {
+        self.member(site)?.peer.as_ref().filter(|peer| peer.dial == Dial::In)?.shipped()
+    }
+
+    fn tree(&self, name: &TreeName) -> Option<&TreeBulletins> {
+        let index = self.trees.binary_search_by(|tree| tree.enrolled.tree.identity().tree.cmp(name)).ok()?;
+        Some(&self.trees[index])
+    }
+
+    /// Returns each level with its tree.
+    pub(super) fn with_trees<'a>(
+        &'a self,
+        levels: &'a [Level],
+    ) -> impl Iterator<Item = (&'a TreeBulletins, &'a Level)> {
+        levels.iter().filter_map(|level| Some((self.tree(&level.tree)?, level)))
+    }
+
+    /// Checks that every peer other than an edge site reads a bulletin with this number of notices.
+    pub(super) fn check_all_read(&self, notices: usize) -> Result<(), Error> {
+        let mut bulletins =
+            self.trees.iter().flat_map(|tree| &tree.received).filter(|_| notices > MAX_KNOWN_CLUSTERS);
+        let Some((site, _)) =
+            bulletins.find(|(site, (it, _))| it.cuts_notices && self.trees_of_edge(site).is_none())
+        else {
+            return Ok(());
+        };
+        let message = format!(
+            "{site} runs release 0.6, which knows at most {MAX_KNOWN_CLUSTERS} retirements; upgrade it first"
+        );
+        Err(Error::new(ErrorKind::Conflict, message))
     }
 
     /// Returns the settings of a peer that is not sealed.
@@ -117,6 +153,7 @@ struct OwnStatement<'a> {
     linked: BTreeSet<ClusterId>,
     /// How far the writes of each site that is retired or inquired about are applied.
     applied: SmallMap<ClusterId, AppliedWrites>,
+    topics: Topics,
 }
 
 /// How far the trees of this site have applied the writes of one other site.
@@ -136,8 +173,11 @@ impl AppliedWrites {
         } else {
             retirements.batches.trees_behind_seeds(site.tag())
         };
-        let trees = inbox.trees.iter().map(|tree| &tree.enrolled.tree);
-        let by_tree: SmallMap<TreeName, Hlc> = trees
+        let trees: Vec<&TreeBulletins> = match inbox.trees_of_edge(site) {
+            Some(names) => names.iter().filter_map(|name| inbox.tree(name)).collect(),
+            None => inbox.trees.iter().collect(),
+        };
+        let by_tree: SmallMap<TreeName, Hlc> = (trees.into_iter().map(|tree| &tree.enrolled.tree))
             .map(|tree| (tree.identity().tree.clone(), tree.partners().applied_up_to(site.tag())))
             .collect();
         Self { sum: by_tree.values().map(|hlc| hlc.get()).fold(0, u64::wrapping_add), by_tree, needed }
@@ -158,8 +198,11 @@ impl Retirements {
         let confirming: BTreeSet<&ClusterId> = same.flat_map(|(_, peers)| peers).collect();
         let unsealed = inbox.members.iter().filter(|member| !member.sealed);
         let ids = unsealed.filter_map(|member| ClusterId::new(&member.id).ok());
-        let mut active = ids.filter(|peer| !table.is_retired(peer)).peekable();
-        active.peek().is_some() && active.all(|peer| confirming.contains(&peer))
+        // Edge sites are not told about each other.
+        let is_edge = |site: &ClusterId| inbox.trees_of_edge(site).is_some();
+        let mut active =
+            ids.filter(|peer| !(table.is_retired(peer) || is_edge(site) && is_edge(peer))).peekable();
+        (is_edge(site) || active.peek().is_some()) && active.all(|peer| confirming.contains(&peer))
     }
 
     pub(super) fn read_inbox(&self) -> Inbox {
@@ -229,7 +272,9 @@ impl Retirements {
         let retired = table.retirements().map(|record| &record.notice.site);
         let lost = retired.chain(&inquired).filter(|site| *site != self.context.id());
         let applied = lost.map(|site| (site.clone(), AppliedWrites::read(self, inbox, site))).collect();
-        let statement = OwnStatement { table, declined, inquiry, linked, applied };
+        let sites = table.records().map(|record| &record.notice).chain(declined).map(|notice| &notice.site);
+        let topics = Topics::new(inbox, sites.chain(&inquired));
+        let statement = OwnStatement { table, declined, inquiry, linked, applied, topics };
         inbox.trees.iter().map(|tree| self.survey_tree(inbox, tree, &statement)).collect()
     }
 
@@ -241,19 +286,40 @@ impl Retirements {
     ) -> TreeSurvey {
         let (tree, table) = (&bulletins.enrolled.tree, statement.table);
         let theirs = bulletins.received.values().filter_map(|(bulletin, _)| bulletin.inquiry.as_ref());
-        let inquiries: Vec<&Inquiry> = statement.inquiry.iter().chain(theirs).collect();
-        let retired = table.retirements().map(|record| &record.notice.site);
-        let declined = statement.declined.iter().map(|notice| &notice.site);
+        let topics = statement.topics.of(tree);
+        let mut inquiries: Vec<&Inquiry> = statement.inquiry.iter().chain(theirs).collect();
+        let is_on_topic = |inquiry: &Inquiry| inquiry.sites.iter().any(|site| topics.contains(site));
+        inquiries.retain(|inquiry| is_on_topic(inquiry));
         let inquired = inquiries.iter().flat_map(|inquiry| &inquiry.sites).take(MAX_KNOWN_CLUSTERS);
+        let asked: BTreeSet<&ClusterId> =
+            statement.declined.iter().map(|notice| &notice.site).chain(inquired).collect();
+        // Thousands of retired edge sites would not fit into a report. Outside its own tree, the standing toward one is
+        // therefore needed only while some site has not finished with it.
+        let unfinished = bulletins.received.values().flat_map(|(bulletin, _)| &bulletin.standings);
+        let unfinished = unfinished.filter(|(_, standing)| standing.stage != RetirementStage::Complete);
+        let unfinished: BTreeSet<&ClusterId> = unfinished.map(|(site, _)| site).collect();
+        let needs_standing = |record: &NoticeRecord| {
+            let site = &record.notice.site;
+            record.stage != RetirementStage::Complete
+                || unfinished.contains(site)
+                || inbox.trees_of_edge(site).is_none()
+                || inbox.takes_part(site, tree)
+        };
+        let is_lost =
+            |site: &&ClusterId| asked.contains(*site) || table.retirement(site).is_some_and(needs_standing);
         let lost: BTreeSet<&ClusterId> =
-            retired.chain(declined).chain(inquired).filter(|site| *site != self.context.id()).collect();
+            topics.iter().copied().filter(|site| *site != self.context.id()).filter(is_lost).collect();
         let standing =
             |site: &&ClusterId| (ClusterId::clone(site), self.standing(inbox, tree, site, statement));
         let bulletin = Bulletin {
-            notices: table.records().map(|record| record.notice.clone()).collect(),
+            notices: topics.iter().filter_map(|site| Some(table.get(site)?.notice.clone())).collect(),
             standings: lost.iter().map(standing).collect(),
-            inquiry: statement.inquiry.clone(),
+            inquiry: statement.inquiry.clone().filter(is_on_topic).map(|Inquiry { id, mut sites }| {
+                sites.retain(|site| topics.contains(site));
+                Inquiry { id, sites }
+            }),
             answered: inquiries.iter().map(|inquiry| inquiry.id).collect(),
+            cuts_notices: false,
         };
         let views = tree.reports().sites().into_iter().filter(|view| !table.is_retired(&view.site));
         // A restored or returning site may have a tree that the others have deleted, about which they can never report.
@@ -303,8 +369,8 @@ impl Retirements {
             linked: statement.linked.contains(lost),
             sealed_earlier: record.map_or_else(|| inbox.is_sealed(lost), |record| record.sealed_earlier),
             declines: statement.declined.iter().any(|notice| notice.site == *lost),
-            excludes_writes: is_barred || !inbox.peers().filter(survives).any(|peer| peer.brings(name)),
-            refuses_forwarded: !inbox.peers().filter(survives).any(|peer| may_seed(peer, tree)),
+            excludes_writes: is_barred || !inbox.peers().any(|peer| peer.brings(name) && survives(&peer)),
+            refuses_forwarded: !inbox.peers().any(|peer| may_seed(peer, tree) && survives(&peer)),
             problem: problem.unwrap_or_default(),
         }
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use tidewire_core::id::ClusterId;
-use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
+use tidewire_core::limits::MAX_PEERS;
 use tidewire_core::small_map::SmallMap;
 
 use super::estate::Estate;
@@ -92,7 +92,7 @@ impl NoticeTable {
 
     /// Returns whether a notice about `site` fits into the table.
     pub(super) fn has_room_for(&self, site: &ClusterId) -> bool {
-        self.0.len() < MAX_KNOWN_CLUSTERS || self.0.contains_key(site)
+        self.0.len() < MAX_PEERS || self.0.contains_key(site)
     }
 
     /// Returns the heir that a notice names or, if that site was retired in turn, its successor.

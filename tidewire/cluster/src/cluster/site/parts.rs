@@ -21,6 +21,7 @@ use crate::cluster::peers::links::Links;
 use crate::cluster::recovery::Recovery;
 use crate::cluster::recovery::rejoin::Rejoin;
 use crate::cluster::recovery_status::RecoveryStatus;
+use crate::cluster::reload::edge_site::EdgeSite;
 use crate::cluster::retirement::Retirements;
 use crate::cluster::shutdowns::ShutdownHistory;
 use crate::cluster::sinks::Sinks;
@@ -64,6 +65,7 @@ pub(crate) struct Inner {
     pub(in crate::cluster) saga_locks: SagaLocks,
     pub(in crate::cluster) shutdowns: ShutdownHistory,
     pub(in crate::cluster) health: HealthMemory,
+    pub(in crate::cluster) edge_site: EdgeSite,
     pub(in crate::cluster) stopping: StopState,
     pub(in crate::cluster) directory_access: Arc<DirectoryAccess>,
     pub(in crate::cluster) meta: Meta,
@@ -129,6 +131,7 @@ impl Inner {
             certificates,
             saga_locks: SagaLocks::default(),
             health: HealthMemory::default(),
+            edge_site: EdgeSite::default(),
             stopping: StopState::default(),
             directory_access,
             meta,

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use tidewire_core::error::Error;
-use tidewire_core::id::ClusterId;
 use tidewire_core::opaque;
 
 use super::parts::Inner;
@@ -28,6 +27,7 @@ impl Cluster {
     fn open_everything(&self) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             self.0.shutdowns.recall_shutdowns().await?;
+            self.recall_edge_settings().await?;
             self.0.lifecycle.recall_trees().await?;
             self.0.health.notices.load(self.0.context.meta.as_ref()).await?;
             self.0.recovery.look_if_restored().await?;
@@ -69,10 +69,6 @@ impl Cluster {
             #[cfg(feature = "server")]
             self.0.backups.recall_last_backup().await?;
             self.0.links.recall(&config.peers).await?;
-            for peer in &config.peers {
-                self.0.links.list(&ClusterId::new(&peer.id)?, peer.clone()).await?;
-            }
-            self.0.links.complete_roll();
             self.0.links.connect().await?;
             self.0.first_catch_up.watch_new_trees();
             for tree in self.trees() {
@@ -102,6 +98,7 @@ impl Cluster {
         self.0.rolled_back.watch_rolled_back_items();
         self.0.links.start_upkeep();
         self.watch_progress();
+        self.follow_hubs();
         start_clock_upkeep(&self.0.context, &self.0.trees);
         self.0.log_ends.watch_log_ends();
         self.0.retention.collect_while_memory_is_full();

@@ -64,15 +64,19 @@ impl Peer {
         self.dial == Dial::In && !self.may_write(tree.as_str())
     }
 
+    /// Returns the trees to which `trees` or `rights` limit the peer, or `None` if neither is set.
+    pub(crate) fn limited_trees(&self) -> Option<Vec<&str>> {
+        match (&self.trees[..], &self.rights[..]) {
+            ([], []) => None,
+            (trees, []) => Some(trees.iter().map(String::as_str).collect()),
+            (_, rights) => Some(rights.iter().map(|right| right.tree.as_str()).collect()),
+        }
+    }
+
     /// Returns the trees that the peer may send, or `None` if it may send all.
     pub(crate) fn shipped(&self) -> Option<BTreeSet<TreeName>> {
-        let named: Vec<&String> = match (&self.trees[..], &self.rights[..]) {
-            _ if !self.receives() => Vec::new(),
-            ([], []) => return None,
-            ([], rights) => rights.iter().map(|right| &right.tree).collect(),
-            (trees, _) => trees.iter().collect(),
-        };
-        let writable = named.into_iter().filter(|tree| self.may_write(tree));
+        let named = if self.receives() { self.limited_trees()? } else { Vec::new() };
+        let writable = named.into_iter().filter(|tree| self.exchanges(tree) && self.may_write(tree));
         Some(writable.filter_map(|tree| TreeName::new(tree).ok()).collect())
     }
 

@@ -8,10 +8,9 @@ use std::net::IpAddr;
 
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, SinkName, TreeName};
-use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
 use tidewire_core::sink::failover_refusal;
 
-use super::peers::{mistakable, url_host};
+use super::peers::{crowding, mistakable, url_host};
 use super::problems::Problems;
 use super::sink_files::SinkFiles;
 use crate::config::declaration::DeclaredSection;
@@ -234,13 +233,9 @@ impl ClusterConfig {
     }
 
     fn check_peers(&self, types: &Types, problems: &mut Problems<'_>) {
-        let most = MAX_KNOWN_CLUSTERS - 1;
-        if self.peers.len() > most {
-            problems.push(Problem::new(
-                "peers",
-                format!("{} are listed; at most {most} are allowed", self.peers.len()),
-            ));
-        }
+        problems.extend(crowding(self.peers.iter()).map(|message| Problem::new("peers", message)));
+        let known = self.tree_names();
+        let listed_trees: BTreeSet<&str> = known.iter().copied().collect();
         let mut seen = BTreeSet::new();
         for (index, peer) in self.peers.iter().enumerate() {
             let at = |key: &str| format!("peers[{index}].{key}");
@@ -259,7 +254,7 @@ impl ClusterConfig {
             }
             problems
                 .extend(peer.conflicts().into_iter().map(|(key, message)| Problem::new(at(key), message)));
-            self.check_peer_trees(peer, &at, problems);
+            Self::check_peer_trees(peer, (&known, &listed_trees), &at, problems);
             if types.replaces_grpc {
                 continue;
             }
@@ -274,15 +269,19 @@ impl ClusterConfig {
         }
     }
 
-    fn check_peer_trees(&self, peer: &Peer, at: &dyn Fn(&str) -> String, problems: &mut Problems<'_>) {
-        let known = self.tree_names();
+    fn check_peer_trees(
+        peer: &Peer,
+        (known, sorted): (&[&str], &BTreeSet<&str>),
+        at: &dyn Fn(&str) -> String,
+        problems: &mut Problems<'_>,
+    ) {
         let listed = peer.trees.iter().map(|name| ("trees", name));
         let rights = peer.rights.iter().map(|right| ("rights", &right.tree));
         let restricted = peer.read_prefixes.keys().map(|name| ("read_prefixes", name));
         for (key, name) in
-            listed.chain(rights).chain(restricted).filter(|(_, name)| !known.contains(&name.as_str()))
+            listed.chain(rights).chain(restricted).filter(|(_, name)| !sorted.contains(name.as_str()))
         {
-            problems.push_relying_on(&["trees"], Problem::new(at(key), no_such_tree(name, &known)));
+            problems.push_relying_on(&["trees"], Problem::new(at(key), no_such_tree(name, known)));
         }
     }
 

@@ -10,7 +10,7 @@ mod http_clients;
 mod limits;
 mod log_providers;
 pub(super) mod mailboxes;
-pub(super) mod peers;
+pub(crate) mod peers;
 mod problems;
 mod sink_files;
 mod sink_streams;

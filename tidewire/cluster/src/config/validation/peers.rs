@@ -1,11 +1,12 @@
 //! Checks a peer, whether it comes from the file or from an admin command, and finds its certificate names.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::IpAddr;
 
 use tidewire_connectors::settings::urls::proxy_problem;
 use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::limits::{MAX_KNOWN_CLUSTERS, MAX_PEERS};
 use tidewire_core::record::Interest;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::CertificateNames;
@@ -158,6 +159,35 @@ pub(crate) fn certificate_names<'a>(
     named.collect()
 }
 
+/// Says which limit these peers exceed: that for a site, or that for the sites of one tree. Edge sites that only read a tree
+/// do not count for it.
+pub(crate) fn crowding<'a>(peers: impl Iterator<Item = &'a Peer>) -> Option<String> {
+    let (mut total, mut in_all_trees, mut by_tree) = (0, 0, BTreeMap::<&str, usize>::new());
+    for peer in peers {
+        total += 1;
+        let Some(trees) = peer.limited_trees() else {
+            in_all_trees += 1;
+            continue;
+        };
+        for name in
+            trees.into_iter().filter(|name| TreeName::new(name).is_ok_and(|it| !peer.is_edge_reader(&it)))
+        {
+            *by_tree.entry(name).or_default() += 1;
+        }
+    }
+    let (tree, most) = by_tree.into_iter().max_by_key(|(_, count)| *count).unwrap_or_default();
+    if in_all_trees + most >= MAX_KNOWN_CLUSTERS {
+        let tree = if most == 0 { "each tree".to_owned() } else { format!("tree {tree}") };
+        return Some(format!(
+            "{} peers would take part in {tree}; at most {} are allowed, apart from edge sites that only read it",
+            in_all_trees + most,
+            MAX_KNOWN_CLUSTERS - 1
+        ));
+    }
+    (total > MAX_PEERS)
+        .then(|| format!("this site would have {total} peers; at most {MAX_PEERS} are allowed"))
+}
+
 /// Two peers that share a certificate name, so that one could impersonate the other.
 pub(crate) struct AmbiguousPeers {
     pub(crate) one: ClusterId,
@@ -189,7 +219,7 @@ pub(crate) fn mistakable<'a>(peers: impl Iterator<Item = &'a Peer> + Clone) -> V
 }
 
 /// The host of a peer's `https://host:port`.
-pub(super) fn url_host(url: &str) -> Result<&str, String> {
+pub fn url_host(url: &str) -> Result<&str, String> {
     let form = "allowed: https://HOST:PORT or http://HOST:PORT, such as \"https://us-east.example:7400\"";
     if url.contains('@') {
         return Err(format!("the URL must not contain credentials; {form}"));

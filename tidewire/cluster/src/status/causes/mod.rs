@@ -2,6 +2,7 @@
 
 pub(crate) mod backups;
 pub(crate) mod delivery;
+pub(crate) mod edges;
 pub(crate) mod links;
 pub(crate) mod losses;
 pub(crate) mod nodes;
@@ -21,6 +22,7 @@ static MODULES: &[&[&Cause]] = &[
     losses::ALL,
     tidewire_core::tree::loss_causes::ALL,
     links::ALL,
+    edges::ALL,
     retirements::ALL,
     delivery::ALL,
     tidewire_core::sink::causes::ALL,

@@ -169,6 +169,14 @@ pub(super) fn resume(workspace: &Workspace, facts: &Value) {
     }
     assert_eq!(fleet.facts("hub")["rows"], fleet.facts("shop")["rows"]);
 
+    // Head office can change the shop, whose folder needs no edit for that.
+    for line in
+        ["trees create prices --all", "put prices cake 4.10", "edges set shop --read catalogue --read prices"]
+    {
+        fleet.run(line);
+    }
+    fleet.await_output("get prices cake --at shop", "4.10");
+
     // The operator's folder can still issue certificates and tokens.
     fleet.run(&format!("invite kiosk=127.0.0.1:{} --edge --read catalogue", free_ports(PORTS)));
     let kiosk = fleet.start("kiosk");

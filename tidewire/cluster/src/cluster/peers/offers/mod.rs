@@ -9,7 +9,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tidewire_applier::{OfferingPeer, Server, ServerConfig};
 use tidewire_core::backoff::{Backoff, BackoffSettings};
-use tidewire_core::error::{Error, LinkError, LinkErrorKind};
+use tidewire_core::error::{Error, ErrorKind, LinkError, LinkErrorKind};
 use tidewire_core::id::{BootId, ClusterId};
 use tidewire_core::random::Random;
 use tidewire_core::sink::RetrySignal;
@@ -17,10 +17,12 @@ use tidewire_core::small_map::SmallMap;
 use tidewire_core::tasks::Tasks;
 use tidewire_core::transport::offers::{OfferError, await_use, offer};
 use tidewire_core::transport::refusal::RefusalKind;
-use tidewire_core::transport::{CertificateNames, DialTarget, Transport, upgrade_advice, wire};
-use tokio::time::{Instant, sleep};
+use tidewire_core::transport::{CertificateNames, DialTarget, Link, Transport, upgrade_advice, wire};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
+use super::edge_sites::inbox::HubInbox;
+use super::edge_sites::messages::EdgeReport;
 use super::links::Links;
 use crate::config::{Dial, Peer, certificate_names};
 use crate::status::{Direction, PeerState, PeerStatus};
@@ -165,6 +167,8 @@ impl Links {
                 names,
                 news: self.news.clone(),
                 refusal: LastRefusal::default(),
+                inbox: self.hub_inbox.clone(),
+                tasks: tasks.clone(),
             };
             let (stop, random) = (CancellationToken::new(), self.context.random.fork());
             let running = RunningOffers {
@@ -180,6 +184,42 @@ impl Links {
     }
 }
 
+impl Links {
+    /// Checks that a hub answers at one of the addresses in `settings`, whichever ones this site dials it at.
+    pub(in crate::cluster) async fn probe_hub(&self, settings: &Peer) -> Result<(), Error> {
+        let (peer, single) =
+            (ClusterId::new(&settings.id)?, Peer { other_urls: Vec::new(), ..settings.clone() });
+        let (names, mut failures) = (certificate_names([settings].into_iter()).remove(&peer), Vec::new());
+        let (transport, names) = self.transports.of(&single).zip(names).ok_or_else(Error::shutting_down)?;
+        for url in settings.url.iter().chain(&settings.other_urls) {
+            let target = DialTarget { peer: peer.clone(), url: url.clone() };
+            match dial_hub(transport.as_ref(), &target, settings, &names).await {
+                Ok(_) => return Ok(()),
+                Err(error) => failures.push(error.to_string()),
+            }
+        }
+        Err(Error::new(ErrorKind::Unavailable, failures.join("; ")))
+    }
+}
+
+/// Opens a link, and checks who has answered.
+async fn dial_hub(
+    transport: &dyn Transport,
+    target: &DialTarget,
+    settings: &Peer,
+    names: &CertificateNames,
+) -> Result<Link, OfferError> {
+    let link = transport.dial(target).await?;
+    let needs_proof = settings.uses_tls() && transport.identity().is_some();
+    if link.receiver.identity().map_or(!needs_proof, |identity| names.proven_by(identity)) {
+        return Ok(link);
+    }
+    let DialTarget { peer, url } = target;
+    let detail = format!("the server at {url} is not accepted as {peer}: its certificate lacks {names}");
+    let kind = RefusalKind::WrongCertificate.name().to_owned();
+    Err(OfferError::Refused(wire::Refusal { kind, detail, retry: true }))
+}
+
 /// Keeps one link parked at a peer.
 struct Offerer {
     site: ClusterId,
@@ -191,6 +231,8 @@ struct Offerer {
     names: CertificateNames,
     news: RetrySignal,
     refusal: LastRefusal,
+    inbox: Arc<HubInbox>,
+    tasks: Tasks,
 }
 
 impl Offerer {
@@ -203,6 +245,7 @@ impl Offerer {
                 continue;
             };
             tracing::debug!(peer = %self.target.peer, %error, "cannot offer a link");
+            self.inbox.disconnect(&self.target.peer);
             *self.refusal.lock() = match &error {
                 OfferError::Refused(refusal) => self.describe(refusal),
                 // `expect_every` excuses an outage, but not a proxy that forbids the link.
@@ -218,25 +261,30 @@ impl Offerer {
         }
     }
 
-    /// Offers a link, and returns once the peer uses it or its connection is outdated.
+    /// Offers a link, and returns once the peer uses it, its connection is outdated, or this site has a new report.
     async fn offer_one(&self, follows_failure: bool) -> Result<(), OfferError> {
-        let (peer, round_trip) = (&self.target.peer, self.transport.round_trip());
-        let mut link = self.transport.dial(&self.target).await?;
-        let needs_proof = self.settings.uses_tls() && self.transport.identity().is_some();
-        if !link.receiver.identity().map_or(!needs_proof, |identity| self.names.proven_by(identity)) {
-            let (url, names) = (&self.target.url, &self.names);
-            let detail =
-                format!("the server at {url} is not accepted as {peer}: its certificate lacks {names}");
-            let kind = RefusalKind::WrongCertificate.name().to_owned();
-            return Err(OfferError::Refused(wire::Refusal { kind, detail, retry: true }));
-        }
-        offer(&mut link, &self.site, self.boot, round_trip).await?;
+        let (peer, round_trip) = (self.target.peer.clone(), self.transport.round_trip());
+        let mut link = dial_hub(self.transport.as_ref(), &self.target, &self.settings, &self.names).await?;
+        let (mut reports, is_hub) = (self.inbox.follow_report(), self.settings.is_hub_of(self.site.as_str()));
+        let report = if is_hub { reports.get_and_mark_seen() } else { EdgeReport::for_other_peers() };
+        let message = offer(&mut link, &self.site, self.boot, report.to_bytes(), round_trip).await?;
         *self.refusal.lock() = None;
         if follows_failure {
-            self.news.tell_of(peer);
+            self.news.tell_of(&peer);
         }
-        let used: Result<_, LinkError> = await_use(link, peer, round_trip).await;
-        used?.into_iter().for_each(|link| self.server.serve_offered(link));
+        self.inbox.deliver(&peer, message).await;
+        let server = self.server.clone();
+        let mut parked = Box::pin(async move {
+            let used: Result<_, LinkError> = await_use(link, &peer, round_trip).await;
+            used.map(|link| link.into_iter().for_each(|link| server.serve_offered(link)))
+        });
+        tokio::select! { biased;
+            used = &mut parked => return Ok(used?),
+            () = reports.changed(), if is_hub => {}
+        }
+        // The peer may take this link until the next offer replaces it.
+        self.tasks
+            .spawn_until_stopped("a replaced offer", async move { _ = timeout(BACKOFF.most, parked).await });
         Ok(())
     }
 

@@ -14,17 +14,18 @@ use tidewire_cluster::admin::trees::DeleteTree;
 use tidewire_cluster::config::{Dial, Peer, TreeConfig, TreeRight};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_core::id::TreeName;
+use tidewire_core::limits::{MAX_KNOWN_CLUSTERS, MAX_PEERS};
 
-use super::address::SiteAddress;
-use super::all_trees::create_or_adopt;
 use super::hub_addresses::{self, HubUrl};
-use super::invite::{check_name, check_settled, template_of, unfinished};
-use super::member_files::{EntryList, MemberFiles};
-use super::site_config::SiteTemplate;
-use super::site_folder::{self, APP_TOKEN, READ_TOKEN};
-use super::survey::{SiteReport, Survey};
-use super::{refusal, shell_word};
 use crate::client::ProfileSite;
+use crate::setup::address::SiteAddress;
+use crate::setup::all_trees::create_or_adopt;
+use crate::setup::invite::{check_name, check_settled, template_of, unfinished};
+use crate::setup::member_files::{EntryList, MemberFiles, SiteFiles};
+use crate::setup::site_config::SiteTemplate;
+use crate::setup::site_folder::{self, APP_TOKEN, READ_TOKEN};
+use crate::setup::survey::{SiteReport, Survey};
+use crate::setup::{refusal, shell_word};
 
 /// How long an edge site and its hubs may be out of touch. It covers a long weekend or a week's holiday.
 const EXPECT_EVERY: Duration = Duration::from_hours(7 * 24);
@@ -38,7 +39,7 @@ struct Invitation<'a> {
     shared: Vec<TreeConfig>,
 }
 
-pub(super) fn add(
+pub(in crate::setup) fn add(
     mut files: MemberFiles,
     survey: &Survey,
     site: &SiteAddress,
@@ -49,6 +50,7 @@ pub(super) fn add(
     let entry = ProfileSite { edge: true, ..site.profile_entry(is_secured) };
     check_name(&files.profile, survey, &entry)?;
     check_settled(survey)?;
+    check_room(survey, name)?;
     let invitation = Invitation::new(&files, survey, site, reads)?;
     let hubs = hub_addresses::hubs(survey, hub_urls)?;
     check_hubs(&files, survey, site, (&hubs, !hub_urls.is_empty()))?;
@@ -87,12 +89,32 @@ pub(super) fn add(
             hub.name
         )?;
     }
-    let written = MemberFiles::read(files.profile.clone())?;
-    for hub in &written.sites[name].listed.peers {
+    for hub in &SiteFiles::read(&files.profile, files.profile.site(name)?)?.listed.peers {
         let urls: Vec<&str> = hub.url.iter().chain(&hub.other_urls).map(String::as_str).collect();
         writeln!(out, "{name} dials {} at {}", hub.id, urls.join(", "))?;
     }
     Ok(print_next_steps(&files, site, out)?)
+}
+
+/// Checks that every hub can have one more peer, before any is changed.
+fn check_room(survey: &Survey, name: &str) -> Result<(), CommandFailure> {
+    for hub in survey.reports.iter().filter(|hub| hub.peer(name).is_none()) {
+        let (site, peers) = (&hub.site.name, hub.active_peers().count());
+        if peers >= MAX_PEERS {
+            return Err(refusal(&format!(
+                "{site} has {peers} peers, which is the limit; retire the edge sites that are gone, or start another fleet with `tidewire init`"
+            )));
+        }
+        let old = survey.reports.iter().find(|hub| hub.status.version.starts_with("0.6."));
+        if let Some(old) = old.filter(|_| hub.status.members.len() + 1 >= MAX_KNOWN_CLUSTERS) {
+            return Err(refusal(&format!(
+                "{} runs release 0.6, which allows at most {} peers; upgrade all hubs first",
+                old.site.name,
+                MAX_KNOWN_CLUSTERS - 1
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// Checks the entries that `site` is to get for its hubs. `are_given` says whether the command names their addresses.
@@ -114,6 +136,11 @@ fn check_hubs(
     // Other sites may know the hubs by other addresses.
     let of_shops =
         files.sites.values().flat_map(|other| &other.listed.peers).filter(|hub| hub.dial == Dial::Out);
+    let changed =
+        files.sites.values().flat_map(|other| &other.members.edge).flat_map(|settings| &settings.hubs);
+    for hub in changed {
+        hub.urls.iter().try_for_each(|url| site.check_cannot_pose_as(&Peer::new(&hub.id, url)))?;
+    }
     hub_addresses::hubs(survey, &[])?
         .iter()
         .chain(of_shops)
@@ -125,7 +152,7 @@ fn check_hubs(
     };
     if are_given && files.sites.get(name).is_some_and(|earlier| earlier.listed.peers.iter().any(is_changed)) {
         return Err(refusal(&format!(
-            "{name} was invited with other addresses; edit them in its tidewire.toml, or run `tidewire invite --cancel {name}`"
+            "{name} was invited with other addresses; change them with `tidewire edges set {name} --hub-url`"
         )));
     }
     Ok(())
@@ -192,14 +219,18 @@ impl<'a> Invitation<'a> {
         let of_hubs = template_of(survey);
         let mut template = SiteTemplate::new([std::slice::from_ref(&self.tree), &self.shared].concat());
         template.settings.max_record_bytes = of_hubs.settings.max_record_bytes;
-        // Commands for all sites do not reach an edge site, so its configuration lists its trees.
+        // The settings from its hubs override these, but it must be able to start before it has any.
         template.trees = std::mem::take(&mut template.created_trees);
         SiteTemplate { is_secured, is_edge: true, has_redis: of_hubs.has_redis, ..template }
     }
 }
 
 /// Returns the settings of a tree that an edge site is to read.
-fn shared_tree(files: &MemberFiles, survey: &Survey, name: &str) -> Result<TreeConfig, CommandFailure> {
+pub(super) fn shared_tree(
+    files: &MemberFiles,
+    survey: &Survey,
+    name: &str,
+) -> Result<TreeConfig, CommandFailure> {
     let refuse = |reason: String| Err(refusal(&format!("--read {name}: {reason}")));
     let lacking = survey.reports.iter().find(|hub| hub.tree(name).is_none());
     match (survey.tree_to_copy(name), lacking) {
@@ -257,7 +288,7 @@ fn use_of_tree(hub: &SiteReport, name: &str) -> Result<Option<&'static str>, Com
 }
 
 /// Deletes the tree of a cancelled invitation from the hubs, unless one of them uses it.
-pub(super) fn remove_tree(
+pub(in crate::setup) fn remove_tree(
     files: &mut MemberFiles,
     survey: &Survey,
     name: &str,

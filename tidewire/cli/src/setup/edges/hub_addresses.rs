@@ -1,20 +1,21 @@
-//! Decides at which addresses a new edge site dials its hubs. Does no I/O.
+//! Decides at which addresses an edge site dials its hubs. Does no I/O.
 
 use std::net::SocketAddr;
 use std::str::FromStr;
 
 use tidewire_cluster::config::Peer;
+use tidewire_cluster::internal::url_host;
 use tidewire_cluster::status::Status;
 use tidewire_cluster::terminal::CommandFailure;
 use ureq::http::Uri;
 
-use super::address::SiteAddress;
-use super::survey::Survey;
-use crate::client::ProfileSite;
+use crate::client::{Profile, ProfileSite};
+use crate::setup::address::SiteAddress;
+use crate::setup::survey::Survey;
 
 /// The argument `[HUB=]URL` of `--hub-url`.
 #[derive(Clone, Debug)]
-pub(super) struct HubUrl {
+pub(in crate::setup) struct HubUrl {
     hub: Option<String>,
     url: String,
 }
@@ -28,9 +29,21 @@ impl FromStr for HubUrl {
     }
 }
 
+impl HubUrl {
+    pub(super) fn is_for(&self, hub: &str) -> bool {
+        self.hub.as_ref().is_none_or(|name| name == hub)
+    }
+}
+
+/// Checks that no edge site of the profile could pose as `hub` with its certificate.
+pub(in crate::setup) fn check_for_edge_sites(profile: &Profile, hub: &Peer) -> Result<(), CommandFailure> {
+    let mut sites = profile.sites.iter().filter(|site| site.edge).filter_map(SiteAddress::of);
+    sites.try_for_each(|site| site.check_cannot_pose_as(hub))
+}
+
 /// Returns an entry for each hub, including those that are down. It has the addresses in `given`, or else those of all
 /// the hub's nodes.
-pub(super) fn hubs(survey: &Survey, given: &[HubUrl]) -> Result<Vec<Peer>, CommandFailure> {
+pub(in crate::setup) fn hubs(survey: &Survey, given: &[HubUrl]) -> Result<Vec<Peer>, CommandFailure> {
     let sites = survey.reports.iter().map(|report| &report.site);
     let sites: Vec<&ProfileSite> = sites.chain(survey.failures.iter().map(|(site, _)| site)).collect();
     for HubUrl { hub, .. } in given {
@@ -45,11 +58,14 @@ pub(super) fn hubs(survey: &Survey, given: &[HubUrl]) -> Result<Vec<Peer>, Comma
 
 fn entry(survey: &Survey, hub: &ProfileSite, given: &[HubUrl]) -> Result<Peer, CommandFailure> {
     let mut peer = survey.peer_to_copy(hub);
-    let given = given.iter().filter(|given| given.hub.as_ref().is_none_or(|name| *name == hub.name));
+    let given = given.iter().filter(|given| given.is_for(&hub.name));
     let urls: Vec<String> = given.map(|given| given.url.clone()).collect();
     let scheme = if hub.replication.starts_with("https://") { "https://" } else { "http://" };
     if urls.iter().any(|url| !url.starts_with(scheme)) {
         return Err(CommandFailure::usage(format!("--hub-url: write {scheme}HOST:PORT for {}", hub.name)));
+    }
+    if let Some(problem) = urls.iter().find_map(|url| url_host(url).err()) {
+        return Err(CommandFailure::usage(format!("--hub-url: {problem}")));
     }
     if let Some((first, others)) = urls.split_first() {
         (peer.url, peer.other_urls) = (Some(first.clone()), others.to_vec());

@@ -1,4 +1,11 @@
 //! Identifies the edge sites among the peers, and their rights in a tree.
+//!
+//! A hub keeps `records` of its edge sites, and shows their `status`. An edge site has an `inbox` for the `messages` of its hubs.
+
+pub(in crate::cluster) mod inbox;
+pub(in crate::cluster) mod messages;
+pub(super) mod records;
+pub(in crate::cluster) mod status;
 
 use std::collections::BTreeSet;
 
@@ -28,6 +35,14 @@ impl Links {
         let roll = &self.state.lock().roll;
         roll.active().all(|(_, peer, _)| !peer.brings(tree))
             && roll.active().any(|(_, peer, _)| peer.gets(tree) && peer.is_edge_reader(tree))
+    }
+
+    /// Returns the peers that send a tree to this site, provided that it dials them all and may only read the tree.
+    pub(in crate::cluster) fn hubs_of_read_only_tree(&self, tree: &TreeName) -> Vec<ClusterId> {
+        let roll = &self.state.lock().roll;
+        let senders: Vec<_> = roll.active().filter(|(_, peer, _)| peer.brings(tree)).collect();
+        let is_read_only = senders.iter().all(|(_, peer, _)| peer.dial == Dial::Out && !peer.may_read(tree));
+        senders.into_iter().filter(|_| is_read_only).map(|(id, ..)| id.clone()).collect()
     }
 
     /// Returns this site, and the peers whose writes a tree may contain.
