@@ -175,6 +175,25 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+      - alert: TidewireEdgeSitesOverdue
+        expr: tidewire_edge_sites{state="overdue"} > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} edge sites of {{ $labels.instance }} have been away for longer than their expect_every"
+          description: Run `tidewire edges list` to see which. See docs/operate/edge-sites.md.
+      - alert: TidewireEdgeChangesPending
+        expr: tidewire_edge_sites_pending > 0
+        for: 7d
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} edge sites of {{ $labels.instance }} have not applied a change for a week"
+          description: Run `tidewire edges list` to see which, and why. See docs/operate/edge-sites.md.
+      - alert: TidewireEdgeCertificateExpires
+        expr: tidewire_edge_certificate_expires_seconds < 60 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of an edge site of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: Run `tidewire edges renew '*'`. See docs/operate/edge-sites.md.
       - alert: TidewireTwoClustersOfOneName
         expr: increase(tidewire_own_origin_refused_total[10m]) > 0 or increase(tidewire_two_copies_refused_total[10m]) > 0
         labels: {severity: critical}
