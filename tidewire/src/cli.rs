@@ -6,13 +6,13 @@ mod catalogue;
 mod help;
 #[cfg(test)]
 mod reference;
+mod usage;
 
 use std::io::Write;
 use std::process::ExitCode;
 
 use clap::error::ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
-use tidewire_benchmarks::BenchArgs;
 use tidewire_cli::backup::{BackupArgs, RestoreArgs};
 use tidewire_cli::batch::BatchArgs;
 use tidewire_cli::certificates::CertificatesCommand;
@@ -54,8 +54,8 @@ use tidewire_cli::{
 };
 use tidewire_cluster::internal::Types;
 use tidewire_cluster::terminal::{CommandFailure, Printable};
-use tidewire_demo::{DemoArgs, usage_failure};
 
+use self::usage::usage_failure;
 use crate::serve::ServeArgs;
 
 /// Replicate data between sites, and stream its changes to Kafka and other systems
@@ -77,7 +77,8 @@ enum Command {
     /// The lost site is retired and replaced. All sites must end up healthy and with the same data.
     ///
     /// With --kafka, the topic is compared too.
-    Demo(DemoArgs),
+    #[cfg(feature = "bench-demo")]
+    Demo(tidewire_demo::DemoArgs),
     /// Run three local sites to try commands on, until Ctrl-C
     Playground(PlaygroundArgs),
     /// Write the configuration, certificates and tokens for several sites
@@ -210,7 +211,8 @@ enum Command {
     /// Trim a tree's log, remove obsolete tombstones, and report what holds the rest
     Gc(GcArgs),
     /// Run benchmarks on this machine
-    Bench(BenchArgs),
+    #[cfg(feature = "bench-demo")]
+    Bench(tidewire_benchmarks::BenchArgs),
     /// Generate shell completions or manual pages
     #[command(subcommand)]
     Generate(GenerateCommand),
@@ -249,8 +251,10 @@ fn run(command: Command, types: &Types, out: &mut dyn Write) -> Result<ExitCode,
     let raw = out;
     let out: &mut dyn Write = &mut Printable(raw);
     match command {
+        #[cfg(feature = "bench-demo")]
         Command::Demo(args) => return tidewire_demo::run(&args),
         Command::Serve(args) => return crate::serve::run(&args, types),
+        #[cfg(feature = "bench-demo")]
         Command::Bench(args) => return tidewire_benchmarks::run(&args, types),
         // These commands write raw bytes for other programs. `get` checks for a terminal itself.
         Command::Generate(command) => generate::run(command, CommandLine::command(), raw)?,
@@ -327,6 +331,7 @@ mod tests {
         let line = CommandLine::command();
         let mut all: Vec<&str> = line.get_subcommands().map(clap::Command::get_name).collect();
         let mut grouped: Vec<&str> = help::GROUPS.iter().flat_map(|(_, names)| *names).copied().collect();
+        grouped.retain(|name| cfg!(feature = "bench-demo") || !["bench", "demo"].contains(name));
         all.sort_unstable();
         grouped.sort_unstable();
         assert_eq!(all, grouped);

@@ -74,6 +74,7 @@
 //! | `lua` | yes | Lua scripts on the Redis port |
 //! | `buckets` | yes | Stores on S3, Azure Blob Storage and Google Cloud Storage |
 //! | `postgres` | yes | The store, the sink and the source for PostgreSQL |
+//! | `bench-demo` | yes | The commands `bench` and `demo` |
 //! | `kafka-full`, `full` | no | TLS and SASL for Kafka, which need pkg-config and OpenSSL |
 //! | `testing` | no | `TestSites`, and the conformance suites and test doubles in [`plugin`] |
 
