@@ -10,6 +10,7 @@ const { affects, bytes, dump, escaped, exactMoment, indented, millisOf, moment, 
 const { remoteLinks } = await from('status.js');
 const { ordersOf, problemGroups } = await from('problems.js');
 const { peerOrders } = await from('overview.js');
+const { treeQuery } = await from('edges.js');
 const { command, dropSinkLetter, retirePeer, sealPeer } = await from('orders.js');
 
 const link = (more) => ({ id: 'us-east', tree: 'orders', direction: 'send', state: 'caught_up', reason: null,
@@ -127,4 +128,11 @@ test('the links between other sites are grouped by state, and broken ones come f
   const between = (name, state) => ({ ...tree(), name, remote_links: [{ from: 'us-east', to: 'ap-south', state, stale: false }] });
   const links = remoteLinks(status({ trees: [between('a', 'working'), between('b', 'refused'), between('c', 'working'), tree()] }));
   assert.deepEqual(links.map(({ state, trees }) => [state, trees]), [['refused', ['b']], ['working', ['a', 'c']]]);
+});
+
+test('a page keeps searching for the tree of an edge site, also of a retired one, but not for a shared tree', () => {
+  const trees = ['orders', 'shop-1', 'shop-2'].map((name) => ({ ...tree(), name }));
+  const given = status({ trees, edges: [{ id: 'shop-1' }], retirements: [{ id: 'shop-2' }] });
+  assert.deepEqual(['orders', 'shop-1', 'shop-2', 'shop-3', undefined].map((name) => treeQuery(name, given).search), ['', 'shop-1', 'shop-2', 'shop-3', '']);
+  assert.equal(treeQuery('orders', undefined).search, 'orders');
 });

@@ -1,9 +1,10 @@
 // The Disk page: the size of each log, what retains it, and an estimate of when the disk will be full.
 
-import { growth, holders } from './status.js';
+import { edgeNames, growth, holders, sharedTrees, unlistedEdges } from './status.js';
 import { chart } from './chart.js';
 import { orderButton } from './dialog.js';
 import { el, figures, part, table } from './dom.js';
+import { treeQuery, unlistedTrees } from './edges.js';
 import { collect, restartPeer, sealPeer } from './orders.js';
 import { stateOf } from './overview.js';
 import { shownState } from './topology.js';
@@ -13,9 +14,15 @@ import { bytes, many, moment, span, withTimes } from './words.js';
 const LOGS = 20;
 
 export const title = 'Disk';
+export const showsHistory = true;
+export const edgeQuery = ({ args, status }) => treeQuery(args[0], status);
 
-export function draw({ status, history, again }) {
-  return [room(status, history), status.trees.toSorted((a, b) => b.log.physical_bytes - a.log.physical_bytes).slice(0, LOGS).map((tree) => log(status, tree, again)),
+export function draw({ status, history, again, args, isCurrent }) {
+  const chosen = status.trees.find(({ name }) => name === args[0]);
+  if (chosen) return [room(status, history), el('p', null, el('a', { href: '#/disk' }, 'All logs')), log(status, chosen, again)];
+  if (args[0] && !isCurrent) return [room(status, history), el('p', { role: 'status' }, 'Loading\u2026')];
+  return [room(status, history), unlistedTrees(status),
+    status.trees.toSorted((a, b) => b.log.physical_bytes - a.log.physical_bytes).slice(0, LOGS).map((tree) => log(status, tree, again)),
     status.trees.length > LOGS && el('p', null, `Only the ${LOGS} largest logs are shown.`)];
 }
 
@@ -27,12 +34,14 @@ function forecast(history) {
 }
 
 function room(status, history) {
-  const logs = status.trees.reduce((all, tree) => all + tree.log.physical_bytes, 0);
-  const snapshots = status.trees.reduce((all, tree) => all + (tree.snapshot?.bytes ?? 0), 0);
+  const logs = status.trees.reduce((all, tree) => all + tree.log.physical_bytes, status.edge_summary?.log_bytes ?? 0);
+  // The summary has no figure for snapshots, and a sum over one page of edge sites would mean nothing.
+  const isPaged = unlistedEdges(status) > 0;
+  const snapshots = (isPaged ? sharedTrees(status) : status.trees).reduce((all, tree) => all + (tree.snapshot?.bytes ?? 0), 0);
   const facts = [
     ['Total log size', bytes(logs)],
     ['Log growth in the last hour', bytes(growth(history))],
-    ['Latest snapshots', bytes(snapshots)],
+    ['Latest snapshots', bytes(snapshots), isPaged && 'of the shared trees'],
     ['Free space', history?.free_bytes === null || !history ? 'unknown' : bytes(history.free_bytes)],
     ['Disk full (estimate)', forecast(history)],
   ];
@@ -58,5 +67,7 @@ function log(status, tree, again) {
     held.length
       ? table('Peers, sinks and readers that still need part of this log', ['Retained by', 'Size', 'Since', 'State', 'Actions'], rows, held.map((holder) => `${holder.kind} ${holder.name}`))
       : el('p', null, 'No peer, sink or reader is retaining this log. It keeps the records that are needed at the next startup.'),
+    held.length > 0 && unlistedEdges(status) > 0 && !edgeNames(status).has(tree.name)
+      && el('p', { class: 'quiet' }, 'Edge sites that are not listed may need this log too.'),
     el('div', { class: 'buttons' }, orderButton(collect(tree.name), again)));
 }

@@ -3,6 +3,7 @@
 import { askForToken } from './dialog.js';
 import { badge, el, show } from './dom.js';
 import * as disk from './disk.js';
+import { MOST_PRESSING } from './edges.js';
 import * as overview from './overview.js';
 import { problemGroups } from './problems.js';
 import * as readers from './readers.js';
@@ -14,6 +15,8 @@ import { many, moment, sentence, span } from './words.js';
 /** The polling interval while the tab is visible, and the timeout of a poll, in milliseconds. */
 const EVERY = 2_000;
 const PATIENCE = 5_000;
+/** The delay of a poll after a change within a page, in milliseconds, so that typing a search sends few requests. */
+const TYPING_PAUSE = 150;
 /** The number of status samples over which the write rate is averaged. */
 const RATED = 4;
 
@@ -22,15 +25,37 @@ const PAGES = { '': overview, trees, records, delivery: readers, disk };
 const ALIASES = new Map([['readers', 'delivery']]);
 
 const place = (id) => document.getElementById(id);
-const data = { status: undefined, history: undefined, rates: new Map(), at: 0, trouble: '' };
+/** `answered` is the query for edge sites that `status` answers. */
+const data = { status: undefined, answered: undefined, history: undefined, rates: new Map(), at: 0, trouble: '' };
 const samples = [];
 let page = { name: undefined };
 let timer;
-let asking = false;
+/** Cancels the poll that is in flight, if there is one. */
+let inFlight;
+/** The query for edge sites of the latest poll. */
+let requested;
 let askedHistory = 0;
 
 const redraw = () => draw();
 const again = () => poll();
+
+/**
+ * Returns the edge sites that the current page needs.
+ * @returns {import('./edges.js').EdgeQuery}
+ */
+const edgeQuery = () => PAGES[page.name].edgeQuery?.({ ...page, ...data }) ?? MOST_PRESSING;
+
+/** @param {import('./edges.js').EdgeQuery} query */
+const statusPath = ({ limit, offset, search }) =>
+  `/v1/status?${new URLSearchParams({ recent: true, edges: limit, ...(offset > 0 && { edge_offset: offset }), ...(search && { edge_search: search }) })}`;
+
+/**
+ * Returns whether a query gets what the current page needs. Every query does if the node does not page its status.
+ * @param {import('./edges.js').EdgeQuery} query
+ */
+const suitsPage = (query) => (data.status && !data.status.edge_summary) || statusPath(query) === statusPath(edgeQuery());
+
+const isHistoryDue = () => PAGES[page.name].showsHistory && (!data.history || Date.now() - askedHistory >= data.history.every_seconds * 1000);
 
 function route() {
   const [path, query = ''] = location.hash.replace(/^#\/?/, '').split('?');
@@ -49,12 +74,26 @@ function route() {
   draw();
   if (isOther && document.activeElement?.closest('nav, main')) place('view').focus({ preventScroll: true });
   if (isOther) scrollTo(0, 0);
+  if (isOther) PAGES[known].arrive?.(page);
+  if (requested && (!suitsPage(requested) || isHistoryDue())) restartPolling(isOther ? 0 : TYPING_PAUSE);
+}
+
+/**
+ * Drops the poll in flight, whose answer would be for the previous view, and polls after a delay.
+ * @param {number} delay In milliseconds.
+ */
+function restartPolling(delay) {
+  inFlight?.abort();
+  inFlight = undefined;
+  clearTimeout(timer);
+  timer = setTimeout(poll, delay);
 }
 
 function draw() {
   drawFrame();
   if (!data.status) return;
-  show(place('view'), el('h1', { class: 'out-of-sight' }, PAGES[page.name].title), PAGES[page.name].draw({ ...page, ...data, redraw, again }));
+  const view = { ...page, ...data, isCurrent: suitsPage(data.answered), redraw, again };
+  show(place('view'), el('h1', { class: 'out-of-sight' }, PAGES[page.name].title), PAGES[page.name].draw(view));
 }
 
 function drawFrame() {
@@ -95,36 +134,42 @@ function withoutRetired(status) {
 function rate(status) {
   samples.push({ at: Date.now(), boot: status.boot, next: new Map(status.trees.map((tree) => [tree.name, Number(tree.log.next)])) });
   while (samples.length > RATED || samples[0].boot !== status.boot) samples.shift();
-  const [first, last] = [samples[0], samples.at(-1)];
-  const seconds = (last.at - first.at) / 1000;
-  data.rates = new Map(seconds < 0.5 ? [] : [...last.next].map(([tree, next]) =>
-    [tree, Math.max(0, next - (first.next.get(tree) ?? next)) / seconds]));
+  const last = samples.at(-1);
+  data.rates = new Map([...last.next].flatMap(([tree, next]) => {
+    // The tree of an edge site is only in the samples whose page contained that site.
+    const first = samples.find((sample) => sample.next.has(tree));
+    const seconds = (last.at - first.at) / 1000;
+    return seconds < 0.5 ? [] : [[tree, Math.max(0, next - first.next.get(tree)) / seconds]];
+  }));
 }
 
 async function poll() {
-  if (asking) return;
-  asking = true;
+  if (inFlight) return;
+  const { signal: cancelled } = inFlight = new AbortController();
+  const query = requested = edgeQuery();
   clearTimeout(timer);
-  const signal = AbortSignal.timeout(PATIENCE);
+  const signal = AbortSignal.any([cancelled, AbortSignal.timeout(PATIENCE)]);
   try {
     const isFirst = !data.status;
-    const status = withoutRetired(await askJson('/v1/status?recent=true', { signal }));
-    if (!data.history || Date.now() - askedHistory >= data.history.every_seconds * 1000) {
+    const status = withoutRetired(await askJson(statusPath(query), { signal }));
+    if (isHistoryDue()) {
       data.history = await askJson('/v1/status/history', { signal });
       askedHistory = Date.now();
     }
-    Object.assign(data, { status, at: Date.now(), trouble: '' });
+    if (cancelled.aborted) return;
+    Object.assign(data, { status, answered: query, at: Date.now(), trouble: '' });
     rate(status);
     if (isFirst) PAGES[page.name].enter?.({ ...page, ...data, redraw });
   } catch (error) {
-    asking = false;
+    if (cancelled.aborted) return;
+    inFlight = undefined;
     if (error.status === 401) {
       askForToken(hasToken() ? error.message : 'Tokens are stored in the files named by listen.token_file and [[tokens]] in the node\u2019s configuration.', poll);
       return;
     }
     data.trouble = error.status ? `The node returned an error: ${sentence(error.message)}` : 'The node is not responding.';
   }
-  asking = false;
+  inFlight = undefined;
   draw();
   if (!document.hidden) timer = setTimeout(poll, EVERY);
 }

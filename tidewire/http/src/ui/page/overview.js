@@ -3,12 +3,12 @@
 import { chart } from './chart.js';
 import { orderButton } from './dialog.js';
 import { badge, el, figures, part, table } from './dom.js';
-import { edgePart, withoutEdgeSites } from './edges.js';
+import { edgeOverview, unlistedTrees, withoutEdgeSites } from './edges.js';
 import { mapPart } from './map.js';
 import { nodesPart } from './nodes.js';
 import { restartPeer, resumePeer, retirePeer, sealPeer } from './orders.js';
 import { problemGroups, problemsPart } from './problems.js';
-import { behind, byPeer, remoteLinks, together } from './status.js';
+import { behind, byPeer, remoteLinks, together, unlistedEdges } from './status.js';
 import { isDown, levelOf, shownState, wordOf } from './topology.js';
 import { bytes, count, many, moment, span, visible, withTimes } from './words.js';
 import { largest, treeTable } from './trees.js';
@@ -60,10 +60,12 @@ export function remoteLinkPart(all, most = Infinity) {
 export const destinationOf = ({ destination }) => (destination ? el('code', { class: 'destination' }, visible(destination)) : null);
 
 export const title = 'Overview';
+export const showsHistory = true;
 
 export const isReady = ({ problems = [] }) => !problems.some((problem) => problem.blocks_readiness);
 
-export function draw({ status, history, rates, again }) {
+export function draw(view) {
+  const { status, history, rates, again } = view;
   const { alarms, notices } = problemGroups(status);
   const others = withoutEdgeSites(status);
   const down = others.peers.filter((link) => isDown(link, status.problems));
@@ -71,13 +73,14 @@ export function draw({ status, history, rates, again }) {
     el('section', { class: 'part vitals', 'data-key': 'vitals', 'aria-label': 'Main figures' }, vitals(others, history, down)),
     problemsPart('causes', 'Needs attention', alarms, again),
     downLinksPart(status, down, again),
-    edgePart(status, again),
+    edgeOverview(view),
     problemsPart('notices', 'Notices', notices, again),
     mapPart(status),
     remoteLinkPart(remoteLinks(status).filter((link) => !isWorking(link)), REMOTE_LINKS),
     history && lagPart(others, history),
     part('trees', 'Trees', treeTable(status, history, rates, largest(status.trees, TREES)),
-      status.trees.length > TREES && el('p', null, el('a', { href: '#/trees' }, `All ${count(status.trees.length)} trees`))),
+      status.trees.length > TREES && el('p', null, el('a', { href: '#/trees' }, unlistedEdges(status) ? 'More trees' : `All ${count(status.trees.length)} trees`)),
+      unlistedTrees(status)),
     nodesPart(status.node, status.problems ?? [], again),
   ];
 }

@@ -36,21 +36,20 @@ const nameOf = ({ subject }) => subject.sink ?? subject.source ?? subject.consum
 /** @param {Problem[]} problems */
 function titleOf(problems) {
   const trees = [...new Set(problems.map(({ subject }) => subject.tree).filter(Boolean))];
-  const names = new Set(problems.map(nameOf));
-  const about = [names.size > 1 ? many(names.size, 'peer') : nameOf(problems[0]), trees.length > 1 ? many(trees.length, 'tree') : trees[0]].filter(Boolean).join(', ');
+  const about = [nameOf(problems[0]), trees.length > 1 ? many(trees.length, 'tree') : trees[0]].filter(Boolean).join(', ');
   const kind = wordOf(problems[0].kind);
   return `${kind[0].toUpperCase()}${kind.slice(1)}${about && `: ${about}`}`;
 }
 
 /**
- * Groups the problems by cause and subject, so that a lost site gets one card however many trees it has, and all overdue peers
- * share one. The most severe come first.
+ * Groups the problems by cause and subject, so that a lost site gets one card however many trees it has.
+ * The most severe come first.
  * @returns {{ alarms: ProblemGroup[], notices: ProblemGroup[] }}
  */
 export function problemGroups(status) {
   const byKey = new Map();
   for (const problem of reported(status)) {
-    const key = [problem.severity, problem.cause ?? problem.kind, problem.cause === 'link.overdue' ? '' : nameOf(problem)].join(' ');
+    const key = [problem.severity, problem.cause ?? problem.kind, nameOf(problem)].join(' ');
     byKey.set(key, [...(byKey.get(key) ?? []), problem]);
   }
   const groups = [...byKey].map(([key, problems]) => ({ key, problems, level: LEVELS[problems[0].severity] ?? 'warn', title: titleOf(problems) }));

@@ -1,19 +1,20 @@
 // The Replication and delivery page: links, sinks, sources, named readers, consumers, streams and dead letters.
 
-import { deadLettersOf, namedReaders, remoteLinks, withoutWorker } from './status.js';
+import { deadLettersOf, namedReaders, remoteLinks, sharedTrees, withoutWorker } from './status.js';
 import { orderButton } from './dialog.js';
 import { el, part, table } from './dom.js';
 import {
   command, dropLetter, dropSinkLetter, pauseConsumer, pausePeer, pauseSink, replayLetter, restartPeer, restartSink, resumeConsumer,
   pauseSource, replaySinkLetter, resumePeer, resumeSink, resumeSource, skipInStream, skipItem, takeOverSink, takeOverSource,
 } from './orders.js';
-import { edgePart, withoutEdgeSites } from './edges.js';
+import { edgeList, focusSearch, listQuery, restoreSearch, unlistedTrees, withoutEdgeSites } from './edges.js';
 import { brokenFirst, destinationOf, directionOf, remoteLinkPart, stateOf } from './overview.js';
 import { TREES, askConsumers, askJson, ofTree } from './server.js';
 import { isDown, levelOf, shownState, sourceLag, tableSummary, worstFirst } from './topology.js';
 import { bytes, count, many, moment, span, visible, withTimes } from './words.js';
 
 export const title = 'Replication and delivery';
+export const edgeQuery = ({ query }) => listQuery(query);
 
 const STREAMS = 100;
 const SOURCE_TABLES = 50;
@@ -33,18 +34,33 @@ const letters = new Map();
 let consumers = [];
 let consumerErrors = [];
 let askedConsumers = 0;
+let isOpen = false;
 
-export function enter({ redraw, status }) {
+export function enter({ redraw, status, query }) {
+  restoreSearch(query);
+  // A search or another page of edge sites changes the URL fragment, and needs none of the requests below.
+  if (isOpen) return;
+  isOpen = true;
   streams.clear();
   letters.clear();
   askedConsumers = 0;
-  for (const tree of (status?.trees ?? []).slice(0, TREES)) readStreams(tree.name, '', redraw);
+  const sharedFirst = new Set([...sharedTrees(status), ...status.trees]);
+  for (const tree of [...sharedFirst].slice(0, TREES)) readStreams(tree.name, '', redraw);
+}
+
+export function leave() {
+  isOpen = false;
+}
+
+/** A link from another page to the search puts the focus there. */
+export function arrive({ query }) {
+  if (query.has('search')) focusSearch();
 }
 
 /** Fetches the consumers with their progress, which only this page shows. */
-async function readConsumers({ trees }, redraw) {
+async function readConsumers(redraw) {
   askedConsumers = Date.now();
-  const { found: all, errors } = await askConsumers(trees.map(({ name }) => name).filter((name) => streams.has(name)));
+  const { found: all, errors } = await askConsumers([...streams.keys()]);
   const details = all.slice(0, DETAILED).map(async ({ id, tree }) =>
     ({ ...await askJson(ofTree(tree, `streams/__ds/subscriptions/${encodeURIComponent(id)}`)), tree }));
   const known = await Promise.allSettled(details);
@@ -66,22 +82,24 @@ async function readStreams(tree, after, redraw) {
   redraw();
 }
 
-export function draw({ status, again, redraw }) {
-  if (Date.now() - askedConsumers >= CONSUMERS_EVERY) readConsumers(status, redraw);
+export function draw(view) {
+  const { status, again, redraw } = view;
+  if (Date.now() - askedConsumers >= CONSUMERS_EVERY) readConsumers(redraw);
   const isAside = status.trees.some(deadLettersOf) || status.sinks.some((sink) => sink.dead_letters);
   const named = status.trees.flatMap(namedReaders);
   const others = withoutEdgeSites(status);
   const parts = [
     isAside && part('letters', 'Dead letters', letterLists(status, redraw, again)),
     others.peers.length > 0 && part('links', 'Peers', linkTables(others, again)),
-    edgePart(status, again, true),
+    edgeList(view),
     remoteLinkPart(remoteLinks(status)),
     status.sinks.length > 0 && part('sinks', 'Sinks', sinkTable(status, again)),
-    status.sources?.length > 0 && part('sources', 'Sources', sourceTable(status.sources, again), status.sources.map(copiedTables)),
+    status.sources?.length > 0 && part('sources', 'Sources', sourceTable(status.sources, again), status.sources.map((source) => copiedTables(source, status))),
     named.length > 0 && part('named', 'Named readers', namedTable(named)),
     otherTrees(status, redraw),
+    unlistedTrees(status),
     consumers.length + consumerErrors.length > 0 && part('consumers', 'Consumers', consumerErrors.map((error) => el('p', { role: 'status' }, error)),
-      consumers.length > 0 && consumerTable(() => { readConsumers(status, redraw); again(); })),
+      consumers.length > 0 && consumerTable(() => { readConsumers(redraw); again(); })),
     [...streams.values()].some(({ found, said }) => found.length || said) && part('streams', 'Streams', streamTable(redraw)),
   ];
   return parts.some(Boolean) ? parts : el('p', null, 'This site has no peers, sinks, sources, named readers, consumers or streams.');
@@ -162,12 +180,12 @@ function sinkTable(status, again) {
 }
 
 /** The tables that a source copies, with those that need attention first. */
-function copiedTables(source) {
+function copiedTables(source, status) {
   const tables = worstFirst((source.tables ?? []).map((each) => ({ ...each, level: levelOf(each.state) })));
   const rows = tables.slice(0, SOURCE_TABLES).map(({ name, state, problem, rows: read, estimated_rows: estimate }) =>
     [visible(name), stateOf({ state, reason: problem }), read ? `${count(read)}${estimate > read ? ` of about ${count(estimate)}` : ''}` : NONE]);
   return rows.length > 0 && [
-    table(`${source.name}: ${tableSummary(source)}`, ['Table', 'State', 'Rows read'], rows, tables.map(({ name }) => name)),
+    table(`${source.name}: ${tableSummary(source, status)}`, ['Table', 'State', 'Rows read'], rows, tables.map(({ name }) => name)),
     tables.length > rows.length && el('p', null, `and ${many(tables.length - rows.length, 'more table')}`),
   ];
 }
@@ -271,10 +289,10 @@ function otherTrees(status, redraw) {
     askedConsumers = 0;
     if (target.value) readStreams(target.value, '', redraw);
   };
-  return others.length > 0 && el('p', null, `Consumers and streams are shown for ${count(streams.size)} of ${many(status.trees.length, 'tree')}. `,
+  return others.length > 0 && el('p', null, `Consumers and streams are shown for ${count(streams.size)} of ${many(streams.size + others.length, 'tree')}. `,
     el('label', { for: 'other-trees' }, 'Add a tree'), ' ',
     el('select', { id: 'other-trees', onchange: select },
-      el('option', { value: '' }, 'Select a tree'), others.map((tree) => el('option', { value: tree.name }, tree.name))));
+      el('option', { value: '' }, 'Select a tree'), others.map((tree) => el('option', { 'data-key': tree.name, value: tree.name }, tree.name))));
 }
 
 function letterLists(status, redraw, again) {

@@ -2,6 +2,7 @@
 
 import { copied } from './dialog.js';
 import { badge, el, part, table } from './dom.js';
+import { treeQuery, unlistedTrees } from './edges.js';
 import { closeElements, elementsPart, openElements, sizeOf, typeName } from './elements.js';
 import { command } from './orders.js';
 import { ask, askJson, ofTree } from './server.js';
@@ -25,6 +26,8 @@ let following;
 /** The number of the latest request for a page. Responses to earlier ones are dropped, so that no key appears twice. */
 let lastRequest = 0;
 let redraw = () => {};
+
+export const edgeQuery = ({ args, status }) => treeQuery(args[0] ?? view.tree, status);
 
 export function enter({ args, query, status, redraw: draw }) {
   redraw = draw;
@@ -138,7 +141,9 @@ function open(tree, prefix, mode) {
 }
 
 export function draw({ status }) {
-  if (!status.trees.length) return part('records', 'Records', el('p', null, 'There are no trees yet.'));
+  // The status lacks the tree of an edge site until the search for it has been answered.
+  const trees = [...new Set([...status.trees.map(({ name }) => name), view.tree])].filter(Boolean);
+  if (!trees.length) return part('records', 'Records', unlistedTrees(status) || el('p', null, 'There are no trees yet.'));
   const field = (name) => document.getElementById(name);
   const go = (mode) => open(field('tree').value, field('prefix').value, mode);
   const toggle = (mode, name) =>
@@ -147,7 +152,7 @@ export function draw({ status }) {
   const traceTyped = () => (field('prefix').value ? openTrace(view.tree, { key: field('prefix').value }, redraw) : field('prefix').focus());
   const form = el('form', { class: 'search', role: 'search', onsubmit: (event) => { event.preventDefault(); go('keys'); } },
     el('p', null, el('label', { for: 'tree' }, 'Tree'),
-      el('select', { id: 'tree', onchange: () => go(view.mode) }, status.trees.map(({ name }) => el('option', { value: name, selected: name === view.tree }, name)))),
+      el('select', { id: 'tree', onchange: () => go(view.mode) }, trees.map((name) => el('option', { 'data-key': name, value: name, selected: name === view.tree }, name)))),
     el('p', { class: 'wide' }, el('label', { for: 'prefix' }, 'Key or prefix'),
       el('input', { id: 'prefix', value: view.prefix, autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false' })),
     el('p', { class: 'buttons' }, el('button', { class: 'yes' }, 'Search'),
@@ -159,7 +164,7 @@ export function draw({ status }) {
     live: [`Changes to ${view.tree}`, ['Key', 'Change', 'Value', 'Written', 'Origin', 'Expires'], ['watch', view.tree]],
     conflicts: [`Conflicts in ${view.tree}`, ['Key', 'Lost change', 'Lost value', 'Written', 'Origin', 'Lost to'], ['watch', view.tree, '--conflicts']],
   }[view.mode];
-  return [tracePart(redraw), elementsPart(redraw), part('records', heading, form,
+  return [tracePart(redraw), elementsPart(redraw), part('records', heading, form, unlistedTrees(status),
     el('p', { role: 'status', class: 'outcome' }, view.said || summary()),
     view.rows.length > 0 && table(view.mode === 'keys' ? 'Sorted by key' : 'Newest first', [...heads, 'Actions'], view.rows.map(row), view.rows.map(keyOf)),
     view.mode === 'keys' && view.next && el('div', { class: 'buttons' }, el('button', { type: 'button', onclick: more }, 'Load more')),

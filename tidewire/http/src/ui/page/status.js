@@ -4,6 +4,34 @@ import { many, moment, span } from './words.js';
 
 const GRAVE = { refused: 5, fell_off: 4, connecting: 3, waiting: 2, paused: 1 };
 
+/**
+ * @typedef {{ id: string, state: string, release?: string, last_contact_ms?: number, unsent_bytes: number, reads: string[],
+ *   certificate_expires_ms?: number, problems: { cause: string, description: string }[], pending: string[], refusal?: string }} EdgeSite
+ * @typedef {{ total: number, matching: number, states: Record<string, number>, pending: number, with_problems: number,
+ *   log_bytes: number }} EdgeSummary
+ */
+
+/**
+ * Returns the names of the edge sites that a status contains, which are also the names of their own trees.
+ * @param {{ edges?: EdgeSite[] }} status
+ */
+export const edgeNames = ({ edges = [] }) => new Set(edges.map(({ id }) => id));
+
+/**
+ * Returns the number of edge sites whose links and own trees a status leaves out.
+ * @param {{ edges?: EdgeSite[], edge_summary?: EdgeSummary }} status
+ */
+export const unlistedEdges = ({ edges = [], edge_summary: summary }) => (summary ? summary.total - edges.length : 0);
+
+/**
+ * Returns the trees of a status, except the own trees of edge sites.
+ * @param {Record<string, any>} status
+ */
+export function sharedTrees(status) {
+  const names = edgeNames(status);
+  return status.trees.filter(({ name }) => !names.has(name));
+}
+
 /** Groups links by peer. */
 export function byPeer(links) {
   const peers = new Map();

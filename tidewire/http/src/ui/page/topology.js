@@ -1,6 +1,6 @@
 // Derives the places and links of the map from a status. Does no I/O and no drawing.
 
-import { behind, byPeer, remoteLinks, together } from './status.js';
+import { behind, byPeer, edgeNames, remoteLinks, sharedTrees, together, unlistedEdges } from './status.js';
 import { bytes, count, many, moment, span } from './words.js';
 
 const LEVELS = {
@@ -35,11 +35,12 @@ export const sourceLag = ({ lag_entries: entries, lag_bytes: size, lag_seconds: 
   typeof entries === 'number' && many(entries, 'change'), typeof size === 'number' && bytes(size), typeof seconds === 'number' && span(seconds),
 ].filter(Boolean).join(', ');
 
-/** Summarizes the tables of a source: "3 of 5 tables current". */
-export function tableSummary({ tables = [] }) {
+/** Summarizes the tables of a source: "3 of 5 tables current". A paged status lists only some of the trees that a source collects. */
+export function tableSummary({ type, tables = [] }, status) {
+  const noun = type === 'trees' && unlistedEdges(status) ? 'listed table' : 'table';
   const published = tables.filter(({ state }) => state !== 'removed');
   const current = published.filter(({ state }) => state === 'current').length;
-  return published.length ? `${count(current)} of ${many(published.length, 'table')} current` : '';
+  return published.length ? `${count(current)} of ${many(published.length, noun)} current` : '';
 }
 
 /** Adds the level of a place. One that has a health problem never looks fine, whatever its state. */
@@ -75,50 +76,51 @@ function peerPlace(status, name, links) {
   }, status, ({ peer, origin }) => (peer ?? origin) === name);
 }
 
-/**
- * @typedef {{ name: string, state: string, reason?: string, heard: number, lag: { entries: number, bytes: number, seconds: number } }} EdgeSite
- */
-
 /** The states of edge sites, with the most pressing first. */
-const EDGE_STATES = ['overdue', 'refused', 'fell_off', 'waiting', 'connecting', 'away', 'paused', 'connected'];
+const EDGE_STATES = ['overdue', 'sealed', 'away', 'paused', 'connected'];
 /** More edge sites than this share one place on the map. */
 const SEPARATE_EDGES = 4;
 
 /**
- * Returns the peers that dial in, with the most pressing first, and then those that have been silent longest.
- * @returns {EdgeSite[]}
+ * Returns the states that at least one edge site is in, with the most pressing first.
+ * @param {import('./status.js').EdgeSummary} summary
  */
-export function edgeSites({ peers, members = [], problems = [] }) {
-  const linksOf = byPeer(peers);
-  const overdue = new Set(problems.filter(({ cause }) => cause === 'link.overdue').map(({ subject }) => subject.peer));
-  return members.filter(({ peer, sealed }) => peer?.dial === 'in' && !sealed).map(({ id: name, paused }) => {
-    const links = linksOf.get(name) ?? [];
-    const [{ state, reason, lag }, heard] = [together(links), Math.max(0, ...links.map((link) => link.last_ack ?? 0))];
-    if (paused) return { name, state: 'paused', heard, lag };
-    if (links.every((link) => link.state === 'connecting')) return { name, state: overdue.has(name) ? 'overdue' : 'away', heard, lag };
-    return EDGE_STATES.includes(state) ? { name, state, reason, heard, lag } : { name, state: 'connected', heard, lag };
-  }).sort((a, b) => EDGE_STATES.indexOf(a.state) - EDGE_STATES.indexOf(b.state) || a.heard - b.heard);
-}
+export const edgeStates = ({ states }) => EDGE_STATES.filter((state) => states[state] > 0);
 
 /**
- * Counts edge sites by state: "2 overdue, 17 away, 181 connected".
- * @param {EdgeSite[]} sites
+ * @param {Record<string, any>} status
+ * @param {import('./status.js').EdgeSite} site
+ * @param {Record<string, any>[]} [links]
  */
-export const edgeSummary = (sites) => EDGE_STATES.map((state) => [sites.filter((site) => site.state === state).length, state])
-  .filter(([number]) => number > 0).map(([number, state]) => `${count(number)} ${wordOf(state)}`).join(', ');
+function edgePlace(status, { id: name, state, problems, refusal }, links) {
+  const linked = links ? peerPlace(status, name, links) : { name, kind: 'site', state, level: levelOf(state), problems: [] };
+  const place = state === 'connected' ? linked : { ...linked, state, level: levelOf(state) };
+  const reported = [...problems.map(({ description }) => description), refusal].filter(Boolean);
+  if (!reported.length) return place;
+  return { ...place, level: place.level === 'bad' ? 'bad' : 'warn', problems: [...new Set([...place.problems, ...reported])] };
+}
 
 /** Returns the places of the edge sites, which is one for all if there are many. */
-function edgePlaces(status, edges, peers) {
-  if (edges.length <= SEPARATE_EDGES) {
-    return edges.filter(({ name }) => peers.has(name)).map(({ name, state }) => {
-      const place = peerPlace(status, name, peers.get(name));
-      return ['away', 'overdue'].includes(state) ? { ...place, state, level: levelOf(state) } : place;
-    });
+function edgePlaces(status, peers) {
+  const { edges = [], edge_summary: summary } = status;
+  if (!summary) return [];
+  if (summary.total <= SEPARATE_EDGES && !unlistedEdges(status)) {
+    // The order of the node changes with the states, and a box should stay where it is.
+    return edges.toSorted((a, b) => a.id.localeCompare(b.id)).map((site) => edgePlace(status, site, peers.get(site.id)));
   }
-  const connected = edges.filter(({ state }) => state === 'connected').length;
-  const state = levelOf(edges[0].state) === 'quiet' && connected > 0 ? 'connected' : edges[0].state;
-  const detail = `${count(connected)} of ${count(edges.length)} connected`;
-  return [{ name: many(edges.length, 'edge site'), kind: '', state, level: levelOf(state), detail, outgoing: true, incoming: true, problems: [] }];
+  const { total, states: { overdue = 0, connected = 0 }, with_problems: withProblems } = summary;
+  const state = connected > 0 && !overdue ? 'connected' : edgeStates(summary)[0];
+  return [{
+    name: many(total, 'edge site'),
+    kind: '',
+    state,
+    level: withProblems > 0 && !overdue ? 'warn' : levelOf(state),
+    detail: `${count(connected)} of ${count(total)} connected`,
+    note: withProblems > 0 && `${count(withProblems)} with problems`,
+    outgoing: true,
+    incoming: true,
+    problems: [],
+  }];
 }
 
 /** Returns the worst link of each pair of other sites. */
@@ -135,31 +137,33 @@ function pairsOf(status) {
 
 /** Returns this site, the other sites, the sources and the sinks, and the links between pairs of other sites. */
 export function topology(status) {
-  const [peers, pairs, edges] = [byPeer(status.peers), pairsOf(status), edgeSites(status)];
-  const names = new Set([...peers.keys(), ...pairs.flatMap(({ from, to }) => [from, to]), ...status.trees.flatMap(({ frontier }) => Object.keys(frontier))]);
-  [status.cluster, ...edges.map(({ name }) => name)].forEach((name) => names.delete(name));
+  const [peers, pairs, isPaged] = [byPeer(status.peers), pairsOf(status), unlistedEdges(status) > 0];
+  // In a paged status, a writer that is not a member may be an edge site of another page, which has its place already.
+  const writers = status.trees.flatMap(({ frontier }) => Object.keys(frontier)).filter((name) => !isPaged || status.members.some(({ id }) => id === name));
+  const names = new Set([...peers.keys(), ...pairs.flatMap(({ from, to }) => [from, to]), ...writers]).difference(edgeNames(status).add(status.cluster));
   const isSealed = (name) => status.members?.some(({ id, sealed }) => id === name && sealed);
   const distant = (name) => judged({ name, kind: 'site', state: isSealed(name) ? 'sealed' : 'no_direct_link', detail: homesOf(status, name) },
     status, ({ origin }) => origin === name);
-  const keys = status.trees.reduce((all, tree) => all + tree.entries, 0);
+  const trees = isPaged ? sharedTrees(status) : status.trees;
+  const keys = trees.reduce((all, tree) => all + tree.entries, 0);
   return {
     here: {
       name: status.cluster,
       kind: 'this site',
       state: status.health.state,
       level: { ok: 'good', degraded: 'warn' }[status.health.state] ?? 'bad',
-      detail: `${many(status.trees.length, 'tree')}, ${many(keys, 'key')}`,
+      detail: `${many(trees.length, isPaged ? 'shared tree' : 'tree')}, ${many(keys, 'key')}`,
       note: homesOf(status, status.cluster),
       problems: [],
     },
     sites: [...names].sort().map((name) => (peers.has(name) ? peerPlace(status, name, peers.get(name)) : distant(name)))
-      .concat(edgePlaces(status, edges, peers)),
+      .concat(edgePlaces(status, peers)),
     sources: (status.sources ?? []).map((source) => judged({
       ...source,
       incoming: true,
       kind: `${source.type} source for ${source.tree}`,
       address: source.upstream,
-      detail: [tableSummary(source), sourceLag(source) && `lag ${sourceLag(source)}`].filter(Boolean).join(', '),
+      detail: [tableSummary(source, status), sourceLag(source) && `lag ${sourceLag(source)}`].filter(Boolean).join(', '),
     }, status, (subject) => subject.source === source.name && subject.tree === source.tree)),
     sinks: status.sinks.map((sink) => judged({
       ...sink,

@@ -1,14 +1,17 @@
 // The Trees page: the size and write rate of each tree, and comparison with a peer's copy.
 
-import { fallOffTime, holders } from './status.js';
+import { edgeNames, fallOffTime, holders, unlistedEdges } from './status.js';
 import { chart } from './chart.js';
 import { copied } from './dialog.js';
 import { badge, el, part, table } from './dom.js';
+import { treeQuery, unlistedTrees } from './edges.js';
 import { command } from './orders.js';
 import { askJson, ofTree } from './server.js';
 import { bytes, count, exactMoment, many, millisOf, moment, span, visible, withTimes } from './words.js';
 
 export const title = 'Trees';
+export const showsHistory = true;
+export const edgeQuery = ({ args, status }) => treeQuery(args[0], status);
 
 const sum = (points) => (points ?? []).reduce((all, point) => all + (point ?? 0), 0);
 
@@ -25,7 +28,7 @@ const conflictLink = ({ name }, text) =>
   el('a', { href: `#/records/${encodeURIComponent(name)}?conflicts=1`, title: `Show the writes that lost a conflict in ${name}` }, text);
 
 export function treeTable(status, history, rates, trees = status.trees) {
-  if (!trees.length) return el('p', null, 'There are no trees yet. Add a [[trees]] section to the configuration file.');
+  if (!trees.length) return !unlistedEdges(status) && el('p', null, 'There are no trees yet. Add a [[trees]] section to the configuration file.');
   const rows = trees.map((tree) => {
     const line = history?.trees.find((line) => line.name === tree.name);
     const [holder] = holders(status, tree);
@@ -43,13 +46,14 @@ export function treeTable(status, history, rates, trees = status.trees) {
   return table('Size and activity of each tree. The number of keys includes the items of streams.', ['Tree', 'Keys', 'Write rate', 'Conflicts (last hour)', 'Log size', 'Log retained by'], rows, trees.map((tree) => tree.name));
 }
 
-export function draw({ status, history, rates, redraw, args }) {
+export function draw({ status, history, rates, redraw, args, isCurrent }) {
   const chosen = status.trees.filter((tree) => tree.name === args[0]);
+  if (args[0] && !chosen.length && !isCurrent) return el('p', { role: 'status' }, 'Loading\u2026');
   const shown = chosen.length ? chosen : largest(status.trees, SHOWN);
   return [
-    !chosen.length && part('trees', 'Trees', treeTable(status, history, rates)),
+    !chosen.length && part('trees', 'Trees', treeTable(status, history, rates), unlistedTrees(status)),
     chosen.length > 0 && el('p', null, el('a', { href: '#/trees' }, 'All trees')),
-    !chosen.length && shown.length < status.trees.length && el('p', null, `Details are shown for the ${SHOWN} largest logs. Select a tree above to see another.`),
+    !chosen.length && shown.length < status.trees.length && el('p', null, `Details are shown for the ${SHOWN} largest logs in this list. Select a tree above to see another.`),
     el('div', { class: 'grid' }, shown.map((tree) => details(status, history, tree, redraw))),
   ];
 }
@@ -67,7 +71,8 @@ function details(status, history, tree, redraw) {
   const home = status.homes?.find((entry) => entry.tree === tree.name);
   return part(`tree-${tree.name}`, tree.name,
     el('p', null, el('a', { href: `#/records/${encodeURIComponent(tree.name)}`, 'aria-label': `Browse records in ${tree.name}` }, 'Browse records'), ` (${many(tree.entries, 'key')}), `,
-      conflictLink(tree, 'show conflicts')),
+      conflictLink(tree, 'show conflicts'), ', ',
+      el('a', { href: `#/disk/${encodeURIComponent(tree.name)}`, 'aria-label': `Show log of ${tree.name}` }, 'show log')),
     charts ? el('div', { class: 'charts' }, charts) : history && el('p', { class: 'quiet' }, 'This tree has no charts. The node keeps history only for the trees with the largest logs.'),
     el('dl', null,
       home ? fact('Home site', home.waiting ? `${home.home}, which is waiting: ${home.waiting}` : home.home) : null,
@@ -173,6 +178,7 @@ function comparison(status, tree, redraw) {
     el('div', { class: 'buttons' }, peers.map((peer) => el('button', { type: 'button', onclick: () => compare(peer) }, `Compare with ${peer}`))),
     known && el('div', { role: 'status' }, known.said ?? [differences(known), digests(status.cluster, known)]),
     known?.found?.differences.length > 0 && el('div', null, repairHint(tree.name, known.peer)),
+    unlistedEdges(status) > 0 && !edgeNames(status).has(tree.name) && el('p', null, 'For an edge site without a button, put its name in this command:'),
     copied(command(['verify', tree.name, '--peer', known?.peer ?? peers[0]])));
 }
 

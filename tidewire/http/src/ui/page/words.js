@@ -29,12 +29,20 @@ export function span(seconds) {
 
 const two = (number) => String(number).padStart(2, '0');
 
+/**
+ * Formats a date in the browser's time zone.
+ * @param {number} ms
+ */
+export function day(ms) {
+  const at = new Date(ms);
+  return `${at.getFullYear()}-${two(at.getMonth() + 1)}-${two(at.getDate())}`;
+}
+
 /** Formats a time in the browser's time zone. Includes the date unless it is today. */
 export function moment(ms) {
   const at = new Date(ms);
   const time = `${two(at.getHours())}:${two(at.getMinutes())}:${two(at.getSeconds())}`;
-  const day = `${at.getFullYear()}-${two(at.getMonth() + 1)}-${two(at.getDate())}`;
-  return at.toDateString() === new Date().toDateString() ? time : `${day} ${time}`;
+  return at.toDateString() === new Date().toDateString() ? time : `${day(ms)} ${time}`;
 }
 
 /** Like `moment`, with milliseconds, which tell writes of the same second apart. */
