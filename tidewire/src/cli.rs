@@ -6,7 +6,6 @@ mod catalogue;
 mod help;
 #[cfg(test)]
 mod reference;
-mod usage;
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -55,7 +54,6 @@ use tidewire_cli::{
 use tidewire_cluster::internal::Types;
 use tidewire_cluster::terminal::{CommandFailure, Printable};
 
-use self::usage::usage_failure;
 use crate::serve::ServeArgs;
 
 /// Replicate data between sites, and stream its changes to Kafka and other systems
@@ -234,7 +232,9 @@ pub(crate) fn main_with(types: &Types) -> ExitCode {
             let _closed = error.print();
             return ExitCode::from(2);
         }
-        Err(error) if error.use_stderr() => return usage_failure(&error).into_exit_code(),
+        Err(error) if error.use_stderr() => {
+            return CommandFailure::of_command_line(&error.to_string()).into_exit_code();
+        }
         Err(error) => {
             // Prints the help or version to stdout. A closed pipe is not an error.
             let _closed = error.print();
@@ -346,10 +346,10 @@ mod tests {
     #[test]
     fn a_wrong_command_is_answered_in_one_line_with_the_nearest_one() {
         let error = CommandLine::try_parse_from(["tidewire", "stat"]).expect_err("unknown");
-        let line = usage_failure(&error).to_string();
+        let line = CommandFailure::of_command_line(&error.to_string()).to_string();
         assert!(line.contains("stat") && line.contains("'status'") && !line.contains('\n'), "{line}");
         let missing = CommandLine::try_parse_from(["tidewire", "put", "t"]).expect_err("missing");
-        let line = usage_failure(&missing).to_string();
+        let line = CommandFailure::of_command_line(&missing.to_string()).to_string();
         assert!(line.contains("<KEY>"), "{line}");
     }
 

@@ -18,7 +18,6 @@ mod topic;
 #[cfg(not(feature = "kafka"))]
 #[path = "no_topic.rs"]
 mod topic;
-mod usage;
 mod verdict;
 mod workload;
 mod writers;
@@ -37,7 +36,6 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use self::board::Board;
 use self::failure::DemoFailure;
 use self::layout::Paragraph;
-pub use self::usage::usage_failure;
 
 /// How long background work, such as a request to Kafka, may delay the exit.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(2);

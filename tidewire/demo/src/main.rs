@@ -25,7 +25,7 @@ fn main() -> ExitCode {
 fn run() -> Result<ExitCode, CommandFailure> {
     match CommandLine::try_parse() {
         Ok(line) => tidewire_demo::run(&line.demo),
-        Err(error) if error.use_stderr() => Err(tidewire_demo::usage_failure(&error)),
+        Err(error) if error.use_stderr() => Err(CommandFailure::of_command_line(&error.to_string())),
         Err(help) => {
             // A closed pipe is not an error.
             let _closed = help.print();

@@ -122,7 +122,11 @@ fn every_command_in_a_remedy_parses() {
             let is_placeholder = |word: &str| word.chars().all(|c| c.is_ascii_uppercase() || c == '_');
             let words = command.split(' ').map(|word| if is_placeholder(word) { "1" } else { word });
             if let Err(error) = CommandLine::try_parse_from(words) {
-                failures.push(format!("{}: `{command}`: {}", cause.id, super::usage_failure(&error)));
+                failures.push(format!(
+                    "{}: `{command}`: {}",
+                    cause.id,
+                    tidewire_cluster::terminal::CommandFailure::of_command_line(&error.to_string())
+                ));
             }
         }
     }

@@ -73,6 +73,15 @@ impl EdgeSettings {
 }
 
 impl Peer {
+    /// Whether this is an edge site that writes only its own tree. [`EdgeSettings`] cannot describe the rights of any other.
+    #[doc(hidden)]
+    pub fn takes_edge_settings(&self) -> bool {
+        self.dial == Dial::In
+            && self.trees.is_empty()
+            && self.rights.iter().any(|right| right.tree == self.id)
+            && self.rights.iter().all(|right| right.write == (right.tree == self.id))
+    }
+
     /// Whether this is a hub of `site`, as `invite --edge` writes it: `site` dials it, and sends it only its own tree.
     ///
     /// Only a hub may change the settings of `site`, or learn of its problems. No change lets it read another tree.

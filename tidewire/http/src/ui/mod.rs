@@ -5,6 +5,7 @@
 
 mod files;
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -33,6 +34,8 @@ use crate::history::{EVERY, History, Moment};
 
 /// How old a shared status may be.
 const RECENT: Duration = Duration::from_secs(1);
+/// The number of edge sites up to which the history records their links.
+const RECORDED_EDGES: usize = 10;
 
 /// A file or data endpoint of the dashboard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -123,9 +126,15 @@ async fn take_figures(site: Arc<Cluster>, history: Arc<Mutex<History>>) {
             () = stop.cancelled() => return,
             _ = ticks.tick() => {}
         }
+        let mut status = site.status();
+        // The links of edge sites would leave no line for anything else.
+        if status.edges.len() > RECORDED_EDGES {
+            let edges: BTreeSet<&String> = status.edges.iter().map(|edge| &edge.id).collect();
+            status.peers.retain(|link| !edges.contains(&link.id));
+        }
         let moment = Moment {
             wall_ms: site.wall_millis(),
-            status: &site.status(),
+            status: &status,
             conflicts: &|tree| TreeSeries::new(metrics, [tree]).conflicts.get(),
             free_bytes: site.free_bytes(),
         };

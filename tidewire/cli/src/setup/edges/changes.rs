@@ -8,7 +8,7 @@ use std::io::Write;
 use serde_json::json;
 use tidewire_cluster::admin::JsonText;
 use tidewire_cluster::admin::edges::{ListEdges, SetEdge};
-use tidewire_cluster::config::{Dial, EdgeSettings, HubAddress, TreeConfig};
+use tidewire_cluster::config::{Dial, EdgeSettings, HubAddress, Peer, TreeConfig};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_core::clock::{SystemClock, WallClock};
 
@@ -16,6 +16,7 @@ use super::hub_addresses;
 use crate::client::Connection;
 use crate::setup::findings::Finding;
 use crate::setup::member_files::{EntryList, MemberFiles};
+use crate::setup::refusal;
 use crate::setup::survey::{SiteReport, Survey, SurveyDepth};
 use crate::table::counted;
 use crate::warning::warn;
@@ -32,30 +33,46 @@ pub(in crate::setup) fn active_sites(files: &MemberFiles, survey: &Survey) -> Ve
 }
 
 /// Edits the settings of some edge sites, and passes them to the hubs. Returns for how many sites they were passed.
+///
+/// `are_named` says whether the operator has chosen these sites. If not, those that cannot be changed are only mentioned.
 pub(in crate::setup) fn change(
     files: &mut MemberFiles,
     survey: &Survey,
-    names: &[String],
+    (names, are_named): (&[String], bool),
     edit: Edit<'_>,
     out: &mut dyn Write,
 ) -> Result<usize, CommandFailure> {
     if names.is_empty() {
         return Ok(0);
     }
-    let (stored, mut wanted) = (newest_on_hubs(survey)?, BTreeMap::new());
+    let (stored, mut wanted, mut skipped) = (newest_on_hubs(survey)?, BTreeMap::new(), Vec::new());
     for name in names {
         let before = current(files, survey, name, stored.get(name))?;
         let mut after = before.clone();
         edit(name, &mut after)?;
         let known = files.sites[name].members.edge.iter().chain(stored.get(name));
-        if after != before || after.number > 0 && known.into_iter().all(|known| *known != after) {
+        // `peers set` may have made the hubs' part of this change already.
+        let differs_from_file =
+            are_named && after.number == 0 && after.trees != files.sites[name].listed.trees;
+        if after != before
+            || differs_from_file
+            || after.number > 0 && known.into_iter().all(|known| *known != after)
+        {
             // The time keeps the numbers rising even if both the folder and the hubs are old copies.
             after.number = SystemClock.now_millis().max(before.number + 1);
         }
-        if after.number > 0 {
+        if let Some(reason) = obstacle(survey, name).filter(|_| after.number > 0) {
+            if are_named {
+                return Err(refusal(&reason));
+            }
+            skipped.push(reason);
+        } else if after.number > 0 {
             record(files, name, &after);
             wanted.insert(name, after);
         }
+    }
+    if let Some(reason) = skipped.first() {
+        warn(&format!("the change does not reach {}: {reason}", counted(skipped.len() as u64, "edge site")));
     }
     files.save()?;
     let (mut passed, mut failure) = (0, None);
@@ -88,6 +105,22 @@ pub(in crate::setup) fn change(
     Ok(passed)
 }
 
+/// Says why the hubs cannot take settings for an edge site.
+fn obstacle(survey: &Survey, name: &str) -> Option<String> {
+    survey.reports.iter().find_map(|hub| {
+        let site = &hub.site.name;
+        if hub.status.version.starts_with("0.6.") {
+            return Some(format!("{site} runs release 0.6; upgrade all hubs first"));
+        }
+        let has_other_rights = hub.peer(name).is_some_and(|peer| !peer.takes_edge_settings());
+        has_other_rights.then(|| {
+            format!(
+                "{name} may write other trees than its own on {site}, so its file must be changed by hand"
+            )
+        })
+    })
+}
+
 /// Like [`change`] for all edge sites, after a command that has changed the hubs or their trees.
 pub(in crate::setup) fn change_all(
     files: &mut MemberFiles,
@@ -97,7 +130,7 @@ pub(in crate::setup) fn change_all(
     out: &mut dyn Write,
 ) -> Result<(), CommandFailure> {
     let (names, mut discarded) = (active_sites(files, survey), std::io::sink());
-    change(files, survey, &names, edit, if connection.json { &mut discarded } else { out }).map(drop)
+    change(files, survey, (&names, false), edit, if connection.json { &mut discarded } else { out }).map(drop)
 }
 
 /// Makes the edge sites stop dialling retired hubs, or dial readmitted ones again. A failure is only a warning, because the
@@ -205,15 +238,16 @@ fn record(files: &mut MemberFiles, name: &str, settings: &EdgeSettings) {
 
 /// Returns whether a hub has an edge site, but not its settings with this number.
 fn lacks(hub: &SiteReport, name: &str, number: u64) -> bool {
-    hub.has_active_peer(name) && hub.edge(name).is_none_or(|edge| edge.settings_number < number)
+    hub.has_active_peer(name)
+        && hub.peer(name).is_some_and(Peer::takes_edge_settings)
+        && hub.edge(name).is_none_or(|edge| edge.settings_number < number)
 }
 
 fn pass(hub: &SiteReport, name: &str, settings: &EdgeSettings) -> Result<(), CommandFailure> {
     let request = SetEdge { id: name.to_owned(), settings: JsonText(json!(settings).to_string().into()) };
     hub.client.call(&request).map(drop).map_err(|failure| {
-        let advice = if hub.edge(name).is_none() { "; hubs need release 0.7 for this" } else { "" };
         CommandFailure::negative(format!(
-            "{} does not take the settings of {name} ({failure}){advice}",
+            "{} does not take the settings of {name} ({failure})",
             hub.site.name
         ))
     })
@@ -231,7 +265,12 @@ fn missed<'a>(
 /// Returns a finding of `doctor` for each hub that has missed a change.
 pub(in crate::setup) fn findings(files: &MemberFiles, survey: &Survey) -> Vec<Finding> {
     let finding = |hub: &SiteReport| {
-        let count = missed(files, hub).count() as u64;
+        // A new hub has the right rights without any settings.
+        let matters = |(name, settings): &(&String, &EdgeSettings)| {
+            hub.edge(name).is_some_and(|edge| edge.settings_number > 0)
+                || hub.peer(name).is_some_and(|peer| peer.rights != settings.rights_of(name))
+        };
+        let count = missed(files, hub).filter(matters).count() as u64;
         let problem = format!("has missed a change to the settings of {}", counted(count, "edge site"));
         (count > 0)
             .then(|| Finding::new("edge_settings", &hub.site, &problem, "tidewire doctor --fix".to_owned()))

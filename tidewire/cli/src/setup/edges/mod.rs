@@ -109,7 +109,7 @@ fn set(args: &SetEdgesArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
         hubs.iter().for_each(|hub| settings.hubs.set_named(&hub.id, Some(&HubAddress::of(hub))));
         Ok(())
     };
-    if changes::change(&mut files, &survey, &names, &edit, out)? == 0 {
+    if changes::change(&mut files, &survey, (&names, true), &edit, out)? == 0 {
         writeln!(out, "nothing to change for {}", counted(names.len() as u64, "edge site"))?;
     }
     Ok(())
@@ -125,8 +125,8 @@ fn renew(selection: &EdgeSelection, out: &mut dyn Write) -> Result<(), CommandFa
         let pass_on = |certificate: String| {
             let renewal = JsonText(serde_json::json!({"certificate": certificate}).to_string().into());
             let request = RenewEdge { id: name.clone(), renewal };
-            let mut hubs = survey.reports.iter().filter(|hub| hub.has_active_peer(name));
-            hubs.try_for_each(|hub| hub.client.call(&request).map(drop))
+            let hubs = survey.reports.iter().filter(|hub| hub.has_active_peer(name));
+            hubs.map(|hub| hub.client.call(&request).map(drop)).collect::<Vec<_>>().into_iter().collect::<Result<(), _>>()
         };
         let renewed = certificates::renew(&authority, name).and_then(pass_on);
         failures.extend(renewed.err().map(|failure| format!("{name}: {failure}")));

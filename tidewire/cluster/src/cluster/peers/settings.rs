@@ -22,6 +22,11 @@ impl Links {
 
     pub(in crate::cluster) async fn replace_kept(&self, id: &ClusterId, peer: Peer) -> Result<(), Error> {
         let _one = self.changing.lock().await;
+        self.replace_kept_locked(id, peer).await
+    }
+
+    /// Like [`replace_kept`](Self::replace_kept), for a caller that holds the lock `changing`.
+    pub(super) async fn replace_kept_locked(&self, id: &ClusterId, peer: Peer) -> Result<(), Error> {
         let before = self.kept(id)?;
         self.check_peer(&peer)?;
         self.check_room(&peer)?;

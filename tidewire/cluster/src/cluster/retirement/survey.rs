@@ -42,7 +42,7 @@ impl Inbox {
         self.heard.is_empty() && self.trees.iter().all(|tree| tree.received.is_empty())
     }
 
-    fn member(&self, site: &ClusterId) -> Option<&Member> {
+    pub(super) fn member(&self, site: &ClusterId) -> Option<&Member> {
         let index = self.members.binary_search_by(|member| member.id.as_str().cmp(site.as_str())).ok()?;
         Some(&self.members[index])
     }
@@ -302,7 +302,7 @@ impl Retirements {
             let site = &record.notice.site;
             record.stage != RetirementStage::Complete
                 || unfinished.contains(site)
-                || inbox.trees_of_edge(site).is_none()
+                || !statement.topics.is_edge(site)
                 || inbox.takes_part(site, tree)
         };
         let is_lost =
@@ -324,7 +324,7 @@ impl Retirements {
         let views = tree.reports().sites().into_iter().filter(|view| !table.is_retired(&view.site));
         // A restored or returning site may have a tree that the others have deleted, about which they can never report.
         let views =
-            views.filter(|view| !(inbox.has_completed(&view.site, &lost) && self.lacks(&view.site, tree)));
+            views.filter(|view| !(self.lacks(&view.site, tree) && inbox.has_completed(&view.site, &lost)));
         let others = views.map(|view| Survivor {
             interest: view.copy.map_or_else(Interest::all, |copy| copy.interest),
             bulletin: bulletins

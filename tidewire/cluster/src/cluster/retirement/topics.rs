@@ -34,9 +34,17 @@ impl Topics {
         // The other hubs must hear of a notice even if the trees of other edge sites are the only ones left.
         let has_carrier =
             |trees: BTreeSet<TreeName>| has_other_trees || trees.iter().any(|it| open.contains(it));
-        let (edges, general) =
-            sites.cloned().partition(|site| inbox.trees_of_edge(site).is_some_and(has_carrier));
+        // A hub that was invited later does not know the edge sites that were retired before.
+        let is_edge = |site: &ClusterId| match inbox.member(site).and_then(|member| member.peer.as_ref()) {
+            Some(_) => inbox.trees_of_edge(site).is_some_and(has_carrier),
+            None => has_other_trees,
+        };
+        let (edges, general) = sites.cloned().partition(is_edge);
         Self { general, edges, writers }
+    }
+
+    pub(super) fn is_edge(&self, site: &ClusterId) -> bool {
+        !self.writers.is_empty() && self.edges.contains(site)
     }
 
     /// Returns the sites that the bulletin of a tree may mention.

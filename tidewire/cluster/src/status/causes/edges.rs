@@ -8,7 +8,7 @@ causes! {
         message: "{sites} reported {component}; {first} says: {description}",
         remedy: "`tidewire edges list` shows what each one reports, and docs/reference/problems.md has the remedy for that cause",
     }
-    /// Edge sites keep running as they were, because they cannot apply a change. See `docs/guides/shops.md`.
+    /// Edge sites keep running as they were, because they cannot apply a change. See `docs/operate/edge-sites.md`.
     CHANGE_REFUSED = "edge.change_refused", EDGE_SITES {
         message: "{sites} cannot apply a change; {first} says: {reason}",
         remedy: "`tidewire edges list` shows each reason; remove its cause, or correct the change with `tidewire edges set` or \

@@ -6,6 +6,8 @@ use prost::Message;
 /// The most problems in a report, and the most characters in each of its texts.
 pub(in crate::cluster) const MAX_PROBLEMS: usize = 8;
 const MAX_TEXT_CHARS: usize = 400;
+/// No report within those limits is larger.
+const MAX_REPORT_BYTES: usize = 24 * 1024;
 
 /// A hub's message to one edge site.
 #[derive(Clone, PartialEq, Message)]
@@ -16,14 +18,13 @@ pub(in crate::cluster) struct HubMessage {
     /// A renewed certificate as PEM, or empty.
     #[prost(string, tag = "2")]
     pub(in crate::cluster) certificate: String,
-    /// Whether the hub sends only `sent_trees`.
     #[prost(bool, tag = "3")]
-    pub(in crate::cluster) lists_trees: bool,
+    pub(in crate::cluster) sends_all_trees: bool,
     #[prost(string, repeated, tag = "4")]
     pub(in crate::cluster) sent_trees: Vec<String>,
 }
 
-/// An edge site's report. A hub only shows it, and decides nothing by it.
+/// An edge site's report. A hub takes no rights from it.
 #[derive(Clone, PartialEq, Message)]
 pub(in crate::cluster) struct EdgeReport {
     #[prost(string, tag = "1")]
@@ -53,8 +54,10 @@ pub(in crate::cluster) struct ReportedProblem {
 }
 
 impl HubMessage {
-    pub(in crate::cluster) fn sends(&self, tree: &str) -> bool {
-        !self.lists_trees || self.sent_trees.iter().any(|sent| sent == tree)
+    /// Returns whether the hub sends a tree, or `None` if it does not say, as when it is starting or has paused this site.
+    pub(in crate::cluster) fn sends(&self, tree: &str) -> Option<bool> {
+        let is_sent = self.sends_all_trees || self.sent_trees.iter().any(|sent| sent == tree);
+        (is_sent || !self.sent_trees.is_empty()).then_some(is_sent)
     }
 }
 
@@ -76,7 +79,8 @@ impl EdgeReport {
 
     /// Reads a report from a machine that may have been stolen.
     pub(super) fn from_bytes(bytes: Bytes) -> Self {
-        Self::decode(bytes).unwrap_or_default().bounded()
+        let report = (bytes.len() <= MAX_REPORT_BYTES).then(|| Self::decode(bytes).ok());
+        report.flatten().unwrap_or_default().bounded()
     }
 
     fn bounded(mut self) -> Self {
@@ -102,12 +106,12 @@ mod tests {
 
     #[test]
     fn a_report_is_bounded_and_has_no_control_characters() {
-        let text = "\u{1b}[2J\u{e4}\n".repeat(1_000);
+        let text = "\u{1b}[2J\u{e4}\n".repeat(100);
         let problem = ReportedProblem { cause: text.clone(), description: text.clone(), peer: text.clone() };
         let sent = EdgeReport {
             release: text.clone(),
             settings_refusal: text,
-            problems: vec![problem; 50],
+            problems: vec![problem; 10],
             ..EdgeReport::default()
         };
         let read = EdgeReport::from_bytes(sent.encode_to_vec().into());

@@ -75,7 +75,7 @@ impl Links {
         HubMessage {
             settings: record.map(|record| record.settings.clone()).unwrap_or_default(),
             certificate: record.map(|record| record.renewal.clone()).unwrap_or_default(),
-            lists_trees: trees.is_some(),
+            sends_all_trees: trees.is_none(),
             sent_trees: trees.into_iter().flatten().filter(is_sent).map(str::to_owned).collect(),
         }
     }
@@ -119,21 +119,34 @@ impl Links {
         Ok(())
     }
 
-    /// Stores a change that head office makes, and then lets the edge site see it.
+    /// Makes a change of head office visible to the edge site, runs `work`, and stores the change.
+    ///
+    /// After a crash, the hub thus never has the number of new settings without their rights, and `doctor` notices.
     async fn change_edge_record(
         &self,
         id: &ClusterId,
-        change: impl Fn(&mut EdgeRecord),
+        change: impl FnOnce(&mut EdgeRecord),
+        work: impl Future<Output = Result<(), Error>>,
     ) -> Result<(), Error> {
         let _turn = self.storing_edges.lock().await;
-        let mut record = self.state.lock().edges.by_site.get(id).cloned().unwrap_or_default();
-        change(&mut record);
-        self.context.meta.commit(vec![change_to(id, Some(&record))]).await?;
-        let mut state = self.state.lock();
-        // A call may have changed the record in the meantime.
-        change(state.edges.by_site.entry(id.clone()).or_default());
-        self.update_hub_message(id, &state);
-        Ok(())
+        let (before, after) = {
+            let mut state = self.state.lock();
+            let record = state.edges.by_site.entry(id.clone()).or_default();
+            let before = record.clone();
+            change(record);
+            let after = record.clone();
+            self.update_hub_message(id, &state);
+            (before, after)
+        };
+        let stored = async {
+            work.await?;
+            Ok(self.context.meta.commit(vec![change_to(id, Some(&after))]).await?)
+        };
+        stored.await.inspect_err(|_| {
+            let mut state = self.state.lock();
+            state.edges.by_site.insert(id.clone(), before);
+            self.update_hub_message(id, &state);
+        })
     }
 
     /// Forgets a removed peer, because another site may take its name.
@@ -183,6 +196,8 @@ impl Links {
                 settings.trees.iter().filter(|tree| peer.rights.iter().all(|it| it.tree != tree.name));
             added.find_map(|tree| self.sharing_problem(tree))
         });
+        let other_rights = || "it must have `rights`, and write only the tree of its own name".to_owned();
+        let problem = (!peer.takes_edge_settings()).then(other_rights).or(problem);
         problem.map_or(Ok(()), |problem| Err(invalid(problem)))?;
         let text = toml::to_string(settings).map_err(|error| invalid(error.to_string()))?;
         let stored = self.state.lock().edges.by_site.get(id).cloned().unwrap_or_default();
@@ -194,20 +209,23 @@ impl Links {
         if !is_same {
             self.kept(id)?;
         }
-        // The settings come first, so that the site has a tree by the time that it is sent.
-        self.change_edge_record(id, |record| {
-            (record.settings, record.number) = (text.clone(), settings.number);
+        let change = |record: &mut EdgeRecord| {
+            (record.settings, record.number) = (text, settings.number);
             record.report.iter_mut().for_each(|report| report.settings_refusal.clear());
-        })
-        .await?;
-        if is_same {
-            return Ok(());
-        }
+        };
         let mut peer = Peer { rights, ..peer };
         peer.read_prefixes.retain(|tree, _| settings.trees.iter().any(|kept| kept.name == *tree));
-        let replaced = self.replace_kept(id, peer).await;
-        // Reconnect even after a failure, which may have come after the links were closed.
-        self.connect().await.and(replaced)
+        let grant = async {
+            if is_same {
+                return Ok(());
+            }
+            let replaced = self.replace_kept_locked(id, peer).await;
+            // Reconnect even after a failure, which may have come after the links were closed.
+            self.start_missing().await.and(replaced)
+        };
+        // The site hears of the settings first, so that it has a tree by the time that it is sent.
+        let _changing = self.changing.lock().await;
+        self.change_edge_record(id, change, grant).await
     }
 
     fn sharing_problem(&self, wanted: &TreeConfig) -> Option<String> {
@@ -230,13 +248,13 @@ impl Links {
         certificate: &str,
         expires_ms: u64,
     ) -> Result<(), Error> {
-        self.change_edge_record(id, |record| {
+        let change = |record: &mut EdgeRecord| {
             let is_later = record.certificate_expires_ms < Some(expires_ms);
             record.renewal = if is_later { certificate.to_owned() } else { String::new() };
             record.renewal_expires_ms = expires_ms;
             record.report.iter_mut().for_each(|report| report.certificate_refusal.clear());
-        })
-        .await
+        };
+        self.change_edge_record(id, change, async { Ok(()) }).await
     }
 }
 

@@ -52,9 +52,9 @@ impl Links {
             let Some(entry) = state.roll.get(id).filter(|entry| !entry.is_ignored) else { continue };
             let mut site = describe(id, entry, record, own, &self.context.id);
             site.needs_attention |= edges.is_expiring(&site);
-            edges.ahead.extend(
-                (record.applied_number() > record.number && !entry.note.sealed).then(|| id.to_string()),
-            );
+            // A new hub has no settings until the next change, and needs none.
+            let is_ahead = (1..record.applied_number()).contains(&record.number);
+            edges.ahead.extend((is_ahead && site.state == EdgeState::Connected).then(|| id.to_string()));
             edges.sites.push(site);
         }
         edges

@@ -185,15 +185,29 @@ impl Links {
 }
 
 impl Links {
-    /// Checks that a hub answers at one of the addresses in `settings`, whichever ones this site dials it at.
-    pub(in crate::cluster) async fn probe_hub(&self, settings: &Peer) -> Result<(), Error> {
+    /// Checks that a hub answers at one of the addresses in `settings`, and would be accepted there next to all wanted `hubs`.
+    pub(in crate::cluster) async fn probe_hub(&self, settings: &Peer, hubs: &[Peer]) -> Result<(), Error> {
         let (peer, single) =
             (ClusterId::new(&settings.id)?, Peer { other_urls: Vec::new(), ..settings.clone() });
-        let (names, mut failures) = (certificate_names([settings].into_iter()).remove(&peer), Vec::new());
+        let (names, mut failures) = (certificate_names(hubs.iter()).remove(&peer), Vec::new());
         let (transport, names) = self.transports.of(&single).zip(names).ok_or_else(Error::shutting_down)?;
-        for url in settings.url.iter().chain(&settings.other_urls) {
+        let own_uri = CertificateNames::uri(&peer);
+        // The host of a wrong address would be accepted as the name of whichever site runs there.
+        let is_other_site = |uri: &&String| {
+            uri.starts_with(own_uri.strip_suffix(peer.as_str()).unwrap_or_default()) && **uri != own_uri
+        };
+        for url in Vec::from_iter(settings.url.iter().chain(&settings.other_urls)) {
             let target = DialTarget { peer: peer.clone(), url: url.clone() };
-            match dial_hub(transport.as_ref(), &target, settings, &names).await {
+            let link = dial_hub(transport.as_ref(), &target, settings, &names).await;
+            let uris =
+                link.map(|link| link.receiver.identity().map(|it| it.uris.clone()).unwrap_or_default());
+            match uris
+                .as_ref()
+                .map(|uris| uris.iter().find(is_other_site).filter(|_| !uris.contains(&own_uri)))
+            {
+                Ok(Some(other)) if settings.certificate.is_none() => {
+                    failures.push(format!("{url} is {other}"))
+                }
                 Ok(_) => return Ok(()),
                 Err(error) => failures.push(error.to_string()),
             }

@@ -27,6 +27,8 @@ pub(super) struct AppliedSettings {
     pub(super) removing: BTreeSet<String>,
     /// The shared trees that the hubs did not send when one was last connected.
     pub(super) withdrawn: BTreeSet<String>,
+    /// The hub that has sent `settings`, or empty. Their number counts only until it is retired.
+    pub(super) sent_by: String,
     /// The addresses of each hub as they were before any change that has not led to a connection yet.
     confirmed: Vec<HubAddress>,
     pub(super) settings: EdgeSettings,
@@ -46,6 +48,15 @@ impl Codec for AppliedSettings {
 
 fn find<'a>(hubs: &'a [HubAddress], id: &str) -> Option<&'a HubAddress> {
     hubs.iter().find(|hub| hub.id == id)
+}
+
+/// Returns `listed` with those settings of `wanted` that are not defaults. An invitation gives a site's own tree no settings,
+/// so those in its file were chosen there, and head office may not know them.
+fn over_own_settings(wanted: &TreeConfig, listed: &TreeConfig) -> TreeConfig {
+    let table = |tree: &TreeConfig| toml::Table::try_from(tree).expect("settings are plain data");
+    let (mut merged, defaults) = (table(listed), table(&TreeConfig::new(&wanted.name)));
+    merged.extend(table(wanted).into_iter().filter(|(key, value)| defaults.get(key) != Some(value)));
+    merged.try_into().expect("both are valid settings")
 }
 
 impl Layout {
@@ -97,11 +108,18 @@ impl AppliedSettings {
     }
 
     /// Gives up the hubs that are no longer wanted, provided that a wanted one `is_connected` at its wanted addresses.
-    pub(super) fn drop_former_hubs(&mut self, is_connected: impl Fn(&str) -> bool) {
+    ///
+    /// Such a hub must also be one that `is_gone`, or a stolen hub could make itself the only one.
+    pub(super) fn drop_former_hubs(
+        &mut self,
+        is_connected: impl Fn(&str) -> bool,
+        is_gone: impl Fn(&str) -> bool,
+    ) {
         let is_confirmed = |hub: &&HubAddress| self.unconfirmed_hubs().all(|other| other.id != hub.id);
         if self.settings.hubs.iter().filter(is_confirmed).any(|hub| is_connected(&hub.id)) {
-            let former = self.confirmed.extract_if(.., |hub| find(&self.settings.hubs, &hub.id).is_none());
-            self.dropped_hubs.extend(former.map(|hub| hub.id));
+            let is_former =
+                |hub: &mut HubAddress| find(&self.settings.hubs, &hub.id).is_none() && is_gone(&hub.id);
+            self.dropped_hubs.extend(self.confirmed.extract_if(.., is_former).map(|hub| hub.id));
         }
     }
 
@@ -120,7 +138,8 @@ impl AppliedSettings {
                 // These would remove keys, name a provider of this machine, or make the tree wait for other sites.
                 let (interest, log_provider, home) =
                     (tree.interest.clone(), tree.log_provider.take(), tree.home.take());
-                *tree = TreeConfig { interest, log_provider, home, ..wanted.clone() };
+                let wanted = if tree.name == site { over_own_settings(wanted, tree) } else { wanted.clone() };
+                *tree = TreeConfig { interest, log_provider, home, ..wanted };
             }
         }
         let mut trees = listed.shared_trees(site);
@@ -234,11 +253,12 @@ mod tests {
     fn a_hub_is_given_up_only_once_a_wanted_one_is_connected() {
         let mut applied =
             AppliedSettings::default().changed_to(wanted(1, &[SITE], &[("b", "http://b:1")]), SITE, &file());
-        applied.drop_former_hubs(|_| true);
+        applied.drop_former_hubs(|_| true, |_| true);
         applied.confirm(&applied.settings.hubs[0].clone());
-        applied.drop_former_hubs(|hub| hub == "a");
+        applied.drop_former_hubs(|hub| hub == "a", |_| true);
+        applied.drop_former_hubs(|hub| hub == "b", |_| false);
         assert_eq!(dialled(&applied), ["a http://a:1", "b http://b:1"]);
-        applied.drop_former_hubs(|hub| hub == "b");
+        applied.drop_former_hubs(|hub| hub == "b", |_| true);
         assert_eq!(dialled(&applied), ["b http://b:1"]);
         assert!(applied.layout(SITE, &file()).hubs(SITE).all(|hub| hub.proxy.is_some()));
     }

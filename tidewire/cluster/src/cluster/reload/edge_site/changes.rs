@@ -17,10 +17,12 @@ fn refuse<T>(reason: String) -> Result<T, Error> {
 }
 
 impl Cluster {
-    pub(super) async fn adopt_edge_settings(&self, wanted: EdgeSettings) -> Result<(), Error> {
+    pub(super) async fn adopt_edge_settings(&self, wanted: EdgeSettings, hub: String) -> Result<(), Error> {
         let _one = self.0.context.reloading.lock().await;
         let number = wanted.number;
-        self.switch_edge_settings(self.plan_edge_change(wanted).await?).await?;
+        let mut next = self.plan_edge_change(wanted).await?;
+        next.sent_by = hub;
+        self.switch_edge_settings(next).await?;
         tracing::info!(number, "applied new settings from a hub");
         Ok(())
     }
@@ -107,7 +109,11 @@ impl Cluster {
         let known = before.layout(self.id().as_str(), &self.0.edge_site.listed.lock()).trees;
         let added = next.settings.trees.iter().filter(|tree| known.iter().all(|old| old.name != tree.name));
         before.removing.extend(added.map(|tree| tree.name.clone()));
-        if let Err(error) = self.run_with(&before).await {
+        let restored = async {
+            self.run_with(&before).await?;
+            applied.update(|applied| applied.clone_from(&before)).await
+        };
+        if let Err(error) = restored.await {
             tracing::warn!(%error, "cannot return to the previous settings; the next start does");
         }
         Err(error)
@@ -132,6 +138,7 @@ impl Cluster {
     pub(super) async fn remove_dropped_trees(&self) -> Result<(), Error> {
         let removing = self.0.edge_site.applied.lock().removing.clone();
         for name in removing {
+            self.check_removable(&name)?;
             self.0.trees.set_source(&name, EntrySource::Unlisted);
             match self.0.lifecycle.delete_tree(&name, true).await {
                 Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),

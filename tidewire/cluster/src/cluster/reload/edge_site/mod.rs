@@ -21,7 +21,7 @@ use self::applied::{AppliedSettings, Layout};
 use crate::cluster::Cluster;
 use crate::cluster::peers::edge_sites::inbox::HubMessages;
 use crate::cluster::peers::edge_sites::messages::{MAX_PROBLEMS, ReportedProblem};
-use crate::config::{ClusterConfig, Dial, EdgeSettings};
+use crate::config::{ClusterConfig, Dial, EdgeSettings, HubAddress, Peer};
 use crate::status::causes::edges as causes;
 use crate::status::{HealthProblem, ProblemSeverity, ProblemSubject};
 
@@ -46,6 +46,8 @@ pub(in crate::cluster) struct EdgeSite {
 /// What the task remembers from one round to the next.
 #[derive(Default)]
 struct Rounds {
+    /// The settings in `members.toml`, until the first round has tried them.
+    recorded: Option<EdgeSettings>,
     /// Since when there has been unfinished work.
     unfinished_since: Option<Instant>,
     /// Since when no connected hub has sent each tree.
@@ -61,10 +63,11 @@ impl Cluster {
         applied.load(context.meta.clone(), keys::EDGE_SETTINGS.key().to_owned()).await?;
         let mut config = ClusterConfig::clone(&context.config());
         self.keep_listed(&config);
-        // A folder that was copied after a change may be the only one to know the current hubs.
+        // A folder that was copied after a change may be the only one to know the current hubs. A site that has trees
+        // leaves this to the first round, which can check them.
         if let Some(recorded) = self.0.recovery.recorded_edge_settings()
+            && self.0.trees.stored_trees().is_empty()
             && recorded.number > applied.lock().settings.number
-            && !context.is_isolated
             && let Ok(next) = self.plan_edge_change(recorded).await
         {
             applied.update(|applied| *applied = next).await?;
@@ -106,8 +109,9 @@ impl Cluster {
     pub(in crate::cluster) fn follow_hubs(&self) {
         self.close_withdrawn_trees(&self.0.edge_site.applied.get());
         let (site, mut inbox) = (Arc::downgrade(&self.0), self.0.links.hub_inbox.follow());
+        let recorded = self.0.recovery.recorded_edge_settings();
         self.0.context.tasks.spawn_until_stopped("changes from hubs", async move {
-            let mut rounds = Rounds::default();
+            let mut rounds = Rounds { recorded, ..Rounds::default() };
             while let Some(cluster) = site.upgrade().map(Self) {
                 let messages = inbox.get_and_mark_seen();
                 let pause = Box::pin(cluster.edge_round(&messages, &mut rounds)).await;
@@ -160,8 +164,12 @@ impl Cluster {
         withdrawal.into_iter().chain([(waited / 4).clamp(RETRY_PAUSES.0, RETRY_PAUSES.1)]).min()
     }
 
+    fn is_retired(&self, site: &str) -> bool {
+        ClusterId::new(site).is_ok_and(|site| self.0.recovery_status.succession(&site).is_some())
+    }
+
     /// Returns the settings of a peer that is neither paused, sealed nor retired.
-    fn active_entry(&self, id: &ClusterId) -> Option<crate::config::Peer> {
+    fn active_entry(&self, id: &ClusterId) -> Option<Peer> {
         let roll = &self.0.links.state.lock().roll;
         let (_, peer, _) = roll.active().find(|(other, _, is_paused)| *other == id && !is_paused)?;
         self.0.recovery_status.succession(id).is_none().then(|| peer.clone())
@@ -170,19 +178,25 @@ impl Cluster {
     async fn follow_settings(&self, hubs: &HubMessages, rounds: &mut Rounds) -> Result<(), Error> {
         // This comes first, or a wrong address in the next change could replace one that has only just begun to work.
         self.confirm_hubs(hubs, rounds).await?;
-        let (mut newest, mut unreadable) = (self.0.edge_site.applied.lock().settings.clone(), Ok(()));
-        let before = newest.number;
-        for text in hubs.values().map(|message| &message.settings).filter(|text| !text.is_empty()) {
-            match toml::from_str::<EdgeSettings>(text) {
-                Ok(settings) => newest = std::cmp::max_by_key(settings, newest, |settings| settings.number),
+        let (mut offered, mut unreadable) =
+            (Vec::from_iter(rounds.recorded.take().map(|it| (it, String::new()))), Ok(()));
+        for (hub, message) in hubs.iter().filter(|(_, message)| !message.settings.is_empty()) {
+            match toml::from_str::<EdgeSettings>(&message.settings) {
+                Ok(settings) => offered.push((settings, hub.to_string())),
                 Err(error) => {
                     let message = format!("this release cannot read the settings: {}", error.message());
                     unreadable = Err(Error::new(ErrorKind::Invalid, message));
                 }
             }
         }
-        if newest.number > before {
-            self.adopt_edge_settings(newest).await?;
+        let applied = self.0.edge_site.applied.get();
+        // A retired hub may have been stolen, and may have sent a number that no other could exceed.
+        let is_void = self.is_retired(&applied.sent_by);
+        offered.retain(|(settings, hub)| {
+            settings.number > applied.settings.number || is_void && !hub.is_empty()
+        });
+        if let Some((settings, hub)) = offered.into_iter().max_by_key(|(settings, _)| settings.number) {
+            self.adopt_edge_settings(settings, hub).await?;
             rounds.address_failure = None;
         }
         self.remove_dropped_trees().await?;
@@ -193,18 +207,25 @@ impl Cluster {
     async fn confirm_hubs(&self, hubs: &HubMessages, rounds: &mut Rounds) -> Result<(), Error> {
         let (applied, listed) = (self.0.edge_site.applied.get(), self.0.edge_site.listed.lock().clone());
         let (mut next, mut failure) = (applied.clone(), None);
+        let entry = |hub: &HubAddress| listed.entry_for(self.id().as_str(), hub);
+        let wanted: Vec<Peer> = applied.settings.hubs.iter().filter_map(entry).collect();
         for hub in Vec::from_iter(applied.unconfirmed_hubs()) {
-            let Some(peer) = listed.entry_for(self.id().as_str(), hub) else { continue };
-            match self.0.links.probe_hub(&peer).await {
+            let Some(peer) = entry(hub) else { continue };
+            match self.0.links.probe_hub(&peer, &wanted).await {
                 Ok(()) => next.confirm(hub),
                 Err(error) => {
                     failure = Some(format!("{} does not answer at its new address: {error}", hub.id))
                 }
             }
         }
-        next.drop_former_hubs(|hub| hubs.keys().any(|id| id.as_str() == hub));
-        let stranded =
-            || next.keeps_former_hubs().then(|| "none of the wanted hubs accepts its calls".to_owned());
+        if next.keeps_former_hubs() {
+            // A hub that has never answered may be a cancelled invitation.
+            let joined = self.0.links.joined_peers();
+            let is_gone = |hub: &str| self.is_retired(hub) || joined.iter().all(|peer| peer != hub);
+            next.drop_former_hubs(|hub| hubs.keys().any(|id| id.as_str() == hub), is_gone);
+        }
+        let reason = "it keeps a former hub, until that one is retired and a wanted one accepts its calls";
+        let stranded = || next.keeps_former_hubs().then(|| reason.to_owned());
         let since = rounds.address_failure.take().map_or_else(Instant::now, |(_, since)| since);
         rounds.address_failure = failure.or_else(stranded).map(|reason| (reason, since));
         if next == applied {
@@ -229,26 +250,31 @@ impl Cluster {
 
     /// Stops serving the trees that no connected hub sends. Returns the time until that has to be checked again.
     async fn note_withdrawn_trees(&self, connected: &HubMessages, rounds: &mut Rounds) -> Option<Duration> {
-        // While the line is down, the last finding stands.
+        // `None` means that the connected hubs do not say, or that the line is down. The last finding then stands.
+        let is_sent = |tree: &TreeName| {
+            let senders = self.0.links.hubs_of_read_only_tree(tree);
+            let said: Vec<_> = senders
+                .iter()
+                .filter_map(|hub| connected.get(hub))
+                .map(|it| it.sends(tree.as_str()))
+                .collect();
+            let is_sent = senders.is_empty() || said.contains(&Some(true));
+            (is_sent || !said.is_empty() && !said.contains(&None)).then_some(is_sent)
+        };
         if connected.is_empty() {
             return None;
         }
-        let is_unsent = |tree: &TreeName| {
-            let senders = self.0.links.hubs_of_read_only_tree(tree);
-            let mut heard = senders.iter().filter_map(|hub| connected.get(hub)).peekable();
-            heard.peek().map(drop).map(|()| heard.all(|message| !message.sends(tree.as_str())))
-        };
         let (before, mut withdrawn) = (self.0.edge_site.applied.lock().withdrawn.clone(), BTreeSet::new());
         let mut earlier = std::mem::take(&mut rounds.unsent_since);
         for tree in self.trees() {
             let name = tree.identity().tree.to_string();
             let since = earlier.remove(&name).unwrap_or_else(Instant::now);
-            match is_unsent(&tree.identity().tree) {
-                Some(true) if !before.contains(&name) && since.elapsed() < WITHDRAWAL_DELAY => {
-                    rounds.unsent_since.insert(name, since);
-                }
-                Some(true) => _ = withdrawn.insert(name),
-                Some(false) | None => {}
+            match is_sent(&tree.identity().tree) {
+                Some(true) => {}
+                _ if before.contains(&name) => _ = withdrawn.insert(name),
+                Some(false) if since.elapsed() >= WITHDRAWAL_DELAY => _ = withdrawn.insert(name),
+                Some(false) => _ = rounds.unsent_since.insert(name, since),
+                None => {}
             }
         }
         if withdrawn != before {
