@@ -163,7 +163,8 @@ impl Credentials {
     /// replaced. The previous certificate then stays in use.
     pub fn install(&self, text: &str) -> Result<(), LinkError> {
         let current = self.loaded.lock().clone();
-        let [_, key, ca] = current.texts.clone();
+        let [certificate, key, ca] = current.texts.clone();
+        let is_shared = certificate == key || certificate == ca;
         let files = TlsFiles { certificate: "the renewed certificate".into(), ..self.files.clone() };
         let renewed = Loaded::of(&files, [text.into(), key, ca])?;
         if renewed.identity.expires_ms <= current.identity.expires_ms {
@@ -176,6 +177,10 @@ impl Credentials {
             return Err(pem::unfit(&files.certificate, &format!("lacks the name {name}")));
         }
         check_renewal(&current.report(&self.files), &renewed.report(&files))?;
+        if is_shared {
+            let why = "also holds the key or the authorities, so it cannot be replaced: give the certificate a file of its own";
+            return Err(pem::unfit(&self.files.certificate, &why));
+        }
         pem::replace(&self.files.certificate, text)?;
         self.refresh().map(drop)
     }

@@ -36,6 +36,13 @@ impl TestCertificate {
         Self { params, key, pem: signed.pem(), der: signed.der().clone() }
     }
 
+    /// Returns a PEM certificate for the same key and names, which expires so many days from now.
+    pub(super) fn renewed(&self, issuer: &Self, days: i64) -> String {
+        let mut params = self.params.clone();
+        expires_in(days)(&mut params);
+        params.signed_by(&self.key, &Issuer::from_params(&issuer.params, &issuer.key)).expect("signed").pem()
+    }
+
     /// Like [`new`](Self::new), with `CA:TRUE`.
     pub(super) fn authority(
         name: &str,

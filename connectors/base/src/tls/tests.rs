@@ -120,6 +120,23 @@ fn a_renewal_that_would_cut_the_links_is_refused_with_its_cause() {
 }
 
 #[test]
+fn a_renewal_is_not_installed_over_a_file_that_also_holds_the_key() {
+    let (folder, root) = (Folder::new(), TestCertificate::authority("root.test", None, unchanged));
+    let own = TestCertificate::new("a.test", Some(&root), expires_in(30));
+    let (apart, renewed) = (folder.files(&[&own], &[&root]), own.renewed(&root, 300));
+    let both = folder.write("both.pem", own.pem.clone() + &own.key.serialize_pem());
+    let together = TlsFiles { certificate: both.clone(), key: both, ..apart.clone() };
+    let error = Credentials::read(together.clone()).unwrap().install(&renewed).unwrap_err().to_string();
+    assert!(error.contains("also holds the key"), "{error}");
+    Credentials::read(together).unwrap();
+
+    let credentials = Credentials::read(apart.clone()).unwrap();
+    let before = credentials.identity().expires_ms;
+    credentials.install(&renewed).unwrap();
+    assert!(Credentials::read(apart).unwrap().identity().expires_ms > before);
+}
+
+#[test]
 fn an_https_certificate_is_not_replaced_by_one_that_clients_would_refuse() {
     let folder = Folder::new();
     let write = |change: Box<dyn FnOnce(&mut CertificateParams)>| {

@@ -102,7 +102,7 @@ fn parse_in(
 
 /// Parses the text without validating the result. Keys that the schema rejects are reported and left out.
 pub(super) fn read<'a>(
-    text: &'a str,
+    text: &str,
     environment: impl Iterator<Item = (String, String)>,
     types: &'a Types,
 ) -> Result<(ClusterConfig, Vec<Problem>, ConfigReader<'a>), ConfigError> {
@@ -181,7 +181,8 @@ fn leave_out(values: &mut toml::Table, path: &str, key: &str) {
 
 /// Checks the text of a file against the schema and collects the problems.
 pub(super) struct ConfigReader<'a> {
-    text: &'a str,
+    /// The positions of the text's line breaks.
+    line_ends: Vec<usize>,
     types: &'a Types,
     problems: Vec<Problem>,
     /// The section path and name of each key that is unknown or has an invalid value.
@@ -194,9 +195,9 @@ pub(super) struct ConfigReader<'a> {
 }
 
 impl<'a> ConfigReader<'a> {
-    fn new(text: &'a str, types: &'a Types) -> Self {
+    fn new(text: &str, types: &'a Types) -> Self {
         Self {
-            text,
+            line_ends: text.match_indices('\n').map(|(position, _)| position).collect(),
             types,
             problems: Vec::new(),
             invalid_keys: Vec::new(),
@@ -208,7 +209,7 @@ impl<'a> ConfigReader<'a> {
     }
 
     fn line_of(&self, position: usize) -> usize {
-        1 + self.text.bytes().take(position).filter(|byte| *byte == b'\n').count()
+        1 + self.line_ends.partition_point(|end| *end < position)
     }
 
     fn syntax(&self, error: &toml::de::Error) -> ConfigError {

@@ -126,7 +126,10 @@ fn renew(selection: &EdgeSelection, out: &mut dyn Write) -> Result<(), CommandFa
             let renewal = JsonText(serde_json::json!({"certificate": certificate}).to_string().into());
             let request = RenewEdge { id: name.clone(), renewal };
             let hubs = survey.reports.iter().filter(|hub| hub.has_active_peer(name));
-            hubs.map(|hub| hub.client.call(&request).map(drop)).collect::<Vec<_>>().into_iter().collect::<Result<(), _>>()
+            hubs.map(|hub| hub.client.call(&request).map(drop))
+                .collect::<Vec<_>>()
+                .into_iter()
+                .collect::<Result<(), _>>()
         };
         let renewed = certificates::renew(&authority, name).and_then(pass_on);
         failures.extend(renewed.err().map(|failure| format!("{name}: {failure}")));

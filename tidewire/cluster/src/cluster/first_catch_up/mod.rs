@@ -139,7 +139,7 @@ impl FirstCatchUp {
                 .as_ref()
                 .is_some_and(|state| state.timers.get(&key).is_some_and(|it| it.caught_up_at.is_some()))
         };
-        let incoming = self.links.incoming_trees_where(|name| name == tree).into_iter();
+        let incoming = self.links.incoming_trees_of(Some(tree)).into_iter();
         let (done, open): (Vec<IncomingTree>, Vec<IncomingTree>) =
             incoming.partition(|link| was_caught_up(link) || link.is_caught_up());
         open.iter().any(|link| done.is_empty() || link.has_heard_from_peer())
@@ -159,7 +159,7 @@ impl FirstCatchUp {
                     && timers.get(&key).is_none_or(|timers| timers.caught_up_at.is_none())
             })
         };
-        let incoming = self.links.incoming_trees_where(|name| *name == tree.identity().tree).into_iter();
+        let incoming = self.links.incoming_trees_of(Some(&tree.identity().tree)).into_iter();
         let (open, done): (Vec<IncomingTree>, Vec<IncomingTree>) =
             incoming.partition(|link| is_awaited(link) && !link.is_caught_up());
         if open.is_empty() {
@@ -380,14 +380,16 @@ impl Links {
 
     /// Returns every pair of a tree and a peer that sends it here. A peer that does not have the tree is left out.
     fn incoming_trees(&self) -> Vec<IncomingTree> {
-        self.incoming_trees_where(|_| true)
+        self.incoming_trees_of(None)
     }
 
-    fn incoming_trees_where(&self, is_wanted: impl Fn(&TreeName) -> bool) -> Vec<IncomingTree> {
+    fn incoming_trees_of(&self, only: Option<&TreeName>) -> Vec<IncomingTree> {
         let (state, mut incoming) = (self.state.lock(), Vec::new());
-        let trees: Vec<_> = state.trees.iter().filter(|(name, _)| is_wanted(name)).collect();
-        for (id, peer, is_paused_here) in state.roll.active() {
-            for &(name, enrolled) in trees.iter().filter(|(name, _)| peer.brings(name)) {
+        let trees = only.map_or(state.trees.iter(), |name| state.trees.range(name.clone()..=name.clone()));
+        for (name, enrolled) in trees {
+            for (id, peer, is_paused_here) in
+                state.roll.active_in(name).filter(|(_, peer, _)| peer.brings(name))
+            {
                 let shipper = state.shippers.get(&(id.clone(), name.clone()));
                 if shipper
                     .and_then(|shipper| shipper.failure())

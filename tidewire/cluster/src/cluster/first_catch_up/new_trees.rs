@@ -23,6 +23,8 @@ use crate::config::Dial;
 const WHILE_HELD: Duration = Duration::from_millis(10);
 const WHILE_CLOSED: Duration = Duration::from_millis(50);
 const WHILE_AWAITING: Duration = Duration::from_secs(1);
+/// A round over this many trees is followed by a rest of [`WHILE_HELD`].
+const TREES_PER_REST: usize = 25;
 
 /// The trees whose gates may still close.
 pub(super) struct NewTrees {
@@ -101,6 +103,9 @@ impl FirstCatchUp {
                 let (changes, links) =
                     (first_catch_up.links.changes.follow(), first_catch_up.new_trees.links.follow());
                 let mut pause = first_catch_up.update_new_trees();
+                // A thousand shops that connect at once must not cause a round each.
+                let rest =
+                    WHILE_HELD * (first_catch_up.new_trees.state.lock().trees.len() / TREES_PER_REST) as u32;
                 let unstored = first_catch_up.unstored_incomplete_trees();
                 let meta = first_catch_up.context.meta.clone();
                 drop(first_catch_up);
@@ -115,6 +120,9 @@ impl FirstCatchUp {
                         Some(weak) => weak.new_trees.note_stored(unstored),
                         None => pause = pause.or(Some(WHILE_AWAITING)),
                     }
+                }
+                if !rest.is_zero() {
+                    sleep(rest).await;
                 }
                 tokio::select! { biased;
                     () = changes.changed() => {}
@@ -227,7 +235,7 @@ impl Links {
         let mut holders = holders.filter_map(|holder| ClusterId::new(holder.name.strip_prefix(PEER)?).ok());
         let unlisted = holders.find(|id| state.roll.peer(id).is_err());
         let (mut is_dialling, mut reached) = (false, BTreeSet::<ClusterId>::new());
-        for (id, peer, is_paused) in state.roll.active() {
+        for (id, peer, is_paused) in state.roll.active_in(name) {
             if is_paused || !peer.gets(name) || peer.mailbox.is_some() || peer.dial == Dial::In {
                 continue;
             }
@@ -241,7 +249,7 @@ impl Links {
             }
         }
         drop(state);
-        let senders = self.incoming_trees_where(|other| other == name).into_iter().map(|link| Sender {
+        let senders = self.incoming_trees_of(Some(name)).into_iter().map(|link| Sender {
             standing: link.standing(),
             is_connected: link.applier.is_linked_with(&link.peer),
             is_reached: reached.contains(&link.peer),

@@ -195,7 +195,7 @@ impl TreeHomes {
 
     /// Returns a health problem for each consumer that has work, but whose home is sealed.
     pub(in crate::cluster) fn stranded_consumers(&self, tree: &Tree) -> Vec<HealthProblem> {
-        if !self.links.members().iter().any(|member| member.sealed) {
+        if self.links.state.lock().roll.sealed().next().is_none() {
             return Vec::new();
         }
         let tree_name = &tree.identity().tree;

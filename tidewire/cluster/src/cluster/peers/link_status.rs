@@ -93,7 +93,7 @@ impl Links {
         let Some(applier) = state.trees.get(tree).map(|enrolled| enrolled.applier.clone()) else {
             return false;
         };
-        let senders = state.roll.active().filter(|(_, peer, _)| peer.brings(tree));
+        let senders = state.roll.active_in(tree).filter(|(_, peer, _)| peer.brings(tree));
         let senders: Vec<(ClusterId, bool)> = senders.map(|(id, peer, _)| (id.clone(), peer.send)).collect();
         drop(state);
         senders.iter().any(|(id, is_dialled)| {

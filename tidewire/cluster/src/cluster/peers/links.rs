@@ -26,7 +26,7 @@ use super::flow_control::FlowControl;
 use super::last_contacts::LastContacts;
 use super::mailboxes::Mailboxes;
 use super::offers::Offers;
-use super::registry::{PeerRegistry, TreeIndex};
+use super::registry::PeerRegistry;
 use super::reports;
 use super::rights::read_only_refusal;
 use super::transports::Transports;
@@ -65,8 +65,8 @@ pub(in crate::cluster) struct LinksState {
 
 impl LinksState {
     /// Declares its members and their roles to a tree.
-    fn declare_to(&self, tree: &Tree, index: &TreeIndex<'_>) {
-        let (name, roll) = (&tree.identity().tree, index.for_tree(tree));
+    fn declare_to(&self, tree: &Tree) {
+        let (name, roll) = (&tree.identity().tree, self.roll.for_tree(tree));
         if self.complete {
             tree.declare_members(roll.members(name));
             tree.stream_admin().declare_receivers(roll.receivers(name));
@@ -79,13 +79,12 @@ impl LinksState {
         tree.declare_only_writer(self.complete && !has_writers);
         tree.set_gate(GateReason::ReadOnly, read_only_refusal(&roll, name));
         reports::declare_audience(&roll, tree);
-        tree.reports().declare(ReportPolicy { edge_sites: index.edge_sites.clone(), ..policy });
+        tree.reports().declare(ReportPolicy { edge_sites: self.roll.index().edge_sites.clone(), ..policy });
     }
 
     /// Declares the peers to every tree and to the clock.
     fn declare(&self) {
-        let index = TreeIndex::of(&self.roll);
-        self.trees.values().for_each(|enrolled| self.declare_to(&enrolled.tree, &index));
+        self.trees.values().for_each(|enrolled| self.declare_to(&enrolled.tree));
         // Sealed, paused and mailbox peers have no connection, so they cannot report their time.
         let speaking = self.roll.active().filter(|(_, peer, paused)| !paused && peer.mailbox.is_none());
         let (speaking, settings): (Vec<ClusterId>, Vec<&Peer>) =
@@ -232,7 +231,7 @@ impl Links {
             return Err(Error::new(ErrorKind::NotFound, format!("tree {name} has just been deleted")));
         }
         keep_cursors(tasks, &name, cursors.clone());
-        state.declare_to(tree, &TreeIndex::of(&state.roll));
+        state.declare_to(tree);
         let names_failure = reports::keep_reporting(self.context.meta.clone(), tree, learned);
         let own = self.context.tree_settings(name.as_str());
         let settings = tidewire_applier::Settings {

@@ -4,8 +4,10 @@
 //! by an admin command and stored in the metadata. Whether a peer is paused or sealed is stored for both
 //! kinds. A change takes effect only after it has been stored.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+mod index;
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, OnceLock};
 
 use serde::{Deserialize, Serialize};
 use tidewire_core::error::{Error, ErrorKind};
@@ -14,7 +16,8 @@ use tidewire_core::meta::{MetaChange, MetaStore, keys};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{LogView, Members, Tree};
 
-use crate::config::{Dial, Peer};
+use self::index::RegistryIndex;
+use crate::config::Peer;
 use crate::status::{Member, PeerSource};
 
 /// The number of peers that an error message lists.
@@ -61,7 +64,11 @@ impl PeerEntry {
 
 /// All known clusters, by name.
 #[derive(Clone, Debug, Default)]
-pub(in crate::cluster) struct PeerRegistry(SmallMap<ClusterId, PeerEntry>);
+pub(in crate::cluster) struct PeerRegistry {
+    entries: SmallMap<ClusterId, PeerEntry>,
+    /// Built when it is first needed after a change.
+    index: OnceLock<Arc<RegistryIndex>>,
+}
 
 impl PeerRegistry {
     /// Loads the stored peers.
@@ -82,13 +89,56 @@ impl PeerRegistry {
             let bad = read.is_none().then(unread);
             roll.insert(id, PeerEntry { note: read.unwrap_or_default(), bad, ..PeerEntry::default() });
         }
-        Ok(Self(roll))
+        Ok(Self { entries: roll, index: OnceLock::new() })
+    }
+
+    fn entries_mut(&mut self) -> &mut SmallMap<ClusterId, PeerEntry> {
+        self.index.take();
+        &mut self.entries
+    }
+
+    pub(super) fn index(&self) -> &RegistryIndex {
+        self.index.get_or_init(|| Arc::new(RegistryIndex::of(&self.entries)))
+    }
+
+    /// Returns the registry without the edge sites that neither exchange a tree nor have written to it.
+    pub(super) fn for_tree(&self, tree: &Tree) -> Self {
+        let origins = tree.origins();
+        let ids = self
+            .index()
+            .sites_of(tree.identity().tree.as_str())
+            .iter()
+            .chain(origins.iter().map(|(id, _)| id));
+        let entries =
+            BTreeSet::from_iter(ids).into_iter().filter_map(|id| Some((id.clone(), self.get(id)?.clone())));
+        Self { entries: entries.collect(), index: OnceLock::new() }
+    }
+
+    /// Like [`active`](Self::active), but without the edge sites that are limited to other trees.
+    pub(in crate::cluster) fn active_in(
+        &self,
+        tree: &TreeName,
+    ) -> impl Iterator<Item = (&ClusterId, &Peer, bool)> {
+        self.active_among(self.index().sites_of(tree.as_str()))
+    }
+
+    /// Like [`active`](Self::active), but only the peers with a mailbox.
+    pub(in crate::cluster) fn active_by_mailbox(&self) -> impl Iterator<Item = (&ClusterId, &Peer, bool)> {
+        self.active_among(&self.index().general).filter(|(_, peer, _)| peer.mailbox.is_some())
+    }
+
+    fn active_among<'a>(
+        &'a self,
+        ids: &'a [ClusterId],
+    ) -> impl Iterator<Item = (&'a ClusterId, &'a Peer, bool)> {
+        ids.iter()
+            .filter_map(|id| self.get(id).and_then(|entry| Some((id, entry.active()?, entry.note.paused))))
     }
 
     /// Merges the stored facts into the peers that are already listed.
     pub(super) fn remember(&mut self, remembered: Self) {
-        for (id, entry) in remembered.0 {
-            let known = self.0.entry(id).or_default();
+        for (id, entry) in remembered.entries {
+            let known = self.entries_mut().entry(id).or_default();
             (known.note, known.bad) = (entry.note, entry.bad);
         }
     }
@@ -98,7 +148,7 @@ impl PeerRegistry {
         &mut self,
         check: impl Fn(&Peer) -> Result<(), Error>,
     ) -> Vec<(ClusterId, String)> {
-        for entry in self.0.values_mut().filter(|entry| entry.bad.is_none()) {
+        for entry in self.entries_mut().values_mut().filter(|entry| entry.bad.is_none()) {
             let broken = entry.note.kept.as_ref().and_then(|kept| check(kept).err());
             entry.bad = broken.map(|error| error.to_string());
         }
@@ -107,16 +157,16 @@ impl PeerRegistry {
 
     /// The peers that are set aside, and why.
     pub(in crate::cluster) fn doubtful(&self) -> impl Iterator<Item = (&ClusterId, &str)> {
-        self.0.iter().filter_map(|(id, entry)| Some((id, entry.bad.as_deref()?)))
+        self.entries.iter().filter_map(|(id, entry)| Some((id, entry.bad.as_deref()?)))
     }
 
     pub(in crate::cluster) fn get(&self, id: &ClusterId) -> Option<&PeerEntry> {
-        self.0.get(id)
+        self.entries.get(id)
     }
 
     /// The stored facts about a cluster.
     pub(super) fn note(&self, id: &ClusterId) -> StoredPeer {
-        self.0.get(id).map(|entry| entry.note.clone()).unwrap_or_default()
+        self.entries.get(id).map(|entry| entry.note.clone()).unwrap_or_default()
     }
 
     /// The peer of this name.
@@ -124,7 +174,7 @@ impl PeerRegistry {
     /// # Errors
     /// `NotFound`, with who is there.
     pub(in crate::cluster) fn peer(&self, id: &ClusterId) -> Result<&Peer, Error> {
-        self.0.get(id).and_then(PeerEntry::peer).ok_or_else(|| {
+        self.entries.get(id).and_then(PeerEntry::peer).ok_or_else(|| {
             let mut names: Vec<&str> =
                 self.peers().map(|(id, _)| id.as_str()).take(NAMED_PEERS + 1).collect();
             names.iter_mut().skip(NAMED_PEERS).for_each(|name| *name = "and more");
@@ -135,48 +185,48 @@ impl PeerRegistry {
 
     /// Lists a peer, or takes it off the list.
     pub(in crate::cluster) fn list(&mut self, id: &ClusterId, peer: Option<Peer>) {
-        self.0.entry(id.clone()).or_default().listed = peer;
+        self.entries_mut().entry(id.clone()).or_default().listed = peer;
         self.tidy(id);
     }
 
     /// Sets whether a peer is ignored. The peer may be listed or loaded later.
     pub(in crate::cluster) fn set_ignored(&mut self, id: &ClusterId, is_ignored: bool) {
-        self.0.entry(id.clone()).or_default().is_ignored = is_ignored;
+        self.entries_mut().entry(id.clone()).or_default().is_ignored = is_ignored;
     }
 
     /// Replaces the stored facts about a site in memory.
     pub(super) fn set_note(&mut self, id: &ClusterId, note: StoredPeer) {
-        let entry = self.0.entry(id.clone()).or_default();
+        let entry = self.entries_mut().entry(id.clone()).or_default();
         (entry.note, entry.bad) = (note, None);
         self.tidy(id);
     }
 
     fn tidy(&mut self, id: &ClusterId) {
-        if self.0.get(id).is_some_and(|entry| {
+        if self.entries.get(id).is_some_and(|entry| {
             entry.listed.is_none() && entry.note == StoredPeer::default() && entry.bad.is_none()
         }) {
-            self.0.remove(id);
+            self.entries_mut().remove(id);
         }
     }
 
     /// The peers, whether or not they are paused or sealed.
     pub(in crate::cluster) fn peers(&self) -> impl Iterator<Item = (&ClusterId, &Peer)> + Clone {
-        self.0.iter().filter_map(|(id, entry)| Some((id, entry.peer()?)))
+        self.entries.iter().filter_map(|(id, entry)| Some((id, entry.peer()?)))
     }
 
     /// The peers that are not sealed out, and whether each is paused.
     pub(in crate::cluster) fn active(&self) -> impl Iterator<Item = (&ClusterId, &Peer, bool)> {
-        self.0.iter().filter_map(|(id, entry)| Some((id, entry.active()?, entry.note.paused)))
+        self.entries.iter().filter_map(|(id, entry)| Some((id, entry.active()?, entry.note.paused)))
     }
 
     /// The sealed clusters.
     pub(in crate::cluster) fn sealed(&self) -> impl Iterator<Item = &ClusterId> {
-        self.0.iter().filter(|(_, entry)| entry.note.sealed).map(|(id, _)| id)
+        self.index().sealed.iter()
     }
 
     /// Whether a tree is sent to a cluster, so that its log is held for it: also while it is paused.
     pub(in crate::cluster) fn sends(&self, id: &ClusterId, tree: &TreeName) -> bool {
-        let entry = self.0.get(id);
+        let entry = self.entries.get(id);
         let sends = |peer: &Peer| peer.gets(tree);
         entry.is_some_and(|entry| {
             entry.bad.is_some() && !entry.note.sealed || entry.active().is_some_and(sends)
@@ -185,7 +235,7 @@ impl PeerRegistry {
 
     /// The clusters that a tree is sent to.
     pub(in crate::cluster) fn receivers(&self, tree: &TreeName) -> BTreeSet<ClusterId> {
-        self.0.keys().filter(|id| self.sends(id, tree)).cloned().collect()
+        self.index().sites_of(tree.as_str()).iter().filter(|id| self.sends(id, tree)).cloned().collect()
     }
 
     /// The members of a tree, and the sealed ones.
@@ -215,43 +265,7 @@ impl PeerRegistry {
                 peer.clone().forward(if peer.sends() { peer.forwarding() } else { false.into() })
             }),
         };
-        self.0.iter().map(show).collect()
-    }
-}
-
-/// Finds the sites that matter to each tree. On a hub, that spares each tree the entries of a thousand other shops.
-pub(super) struct TreeIndex<'a> {
-    roll: &'a PeerRegistry,
-    /// All sites but the edge sites that are limited to some trees.
-    general: Vec<&'a ClusterId>,
-    by_tree: BTreeMap<&'a str, Vec<&'a ClusterId>>,
-    pub(super) edge_sites: Arc<BTreeSet<ClusterId>>,
-}
-
-impl<'a> TreeIndex<'a> {
-    pub(super) fn of(roll: &'a PeerRegistry) -> Self {
-        let (mut general, mut by_tree, mut edge_sites) =
-            (Vec::new(), BTreeMap::<_, Vec<_>>::new(), BTreeSet::new());
-        for (id, entry) in &roll.0 {
-            let Some(trees) = entry.peer().filter(|peer| peer.dial == Dial::In).and_then(Peer::limited_trees)
-            else {
-                general.push(id);
-                continue;
-            };
-            trees.into_iter().for_each(|tree| by_tree.entry(tree).or_default().push(id));
-            edge_sites.insert(id.clone());
-        }
-        Self { roll, general, by_tree, edge_sites: Arc::new(edge_sites) }
-    }
-
-    /// Returns the registry without the edge sites that neither exchange a tree nor have written to it.
-    pub(super) fn for_tree(&self, tree: &Tree) -> PeerRegistry {
-        let (origins, limited) = (tree.origins(), self.by_tree.get(tree.identity().tree.as_str()));
-        let ids = self.general.iter().chain(limited.into_iter().flatten()).copied();
-        let ids: BTreeSet<&ClusterId> = ids.chain(origins.iter().map(|(origin, _)| origin)).collect();
-        PeerRegistry(
-            ids.into_iter().filter_map(|id| Some((id.clone(), self.roll.get(id)?.clone()))).collect(),
-        )
+        self.entries.iter().map(show).collect()
     }
 }
 

@@ -129,15 +129,15 @@ impl Links {
 /// Returns the sites with which reports are exchanged. A mailbox is too slow to replace the reports of other peers.
 fn neighbors(links: &[&PeerStatus]) -> Neighbors {
     let mut neighbors = Neighbors::default();
+    // A peer sends its reports only to a site that may read the tree.
+    let incoming =
+        links.iter().filter(|link| link.direction == Direction::Receive && link.state.is_connected());
+    let read: BTreeSet<&String> = incoming.map(|link| &link.id).collect();
     for link in links {
         let is_open = link.state.is_connected() || link.mailbox.is_some();
         if is_open && let Ok(peer) = ClusterId::new(&link.id) {
             let is_sending = link.state.is_flowing() && link.direction != Direction::Receive;
-            // A peer sends its reports only to a site that may read the tree.
-            let is_read = |other: &&PeerStatus| {
-                other.id == link.id && other.direction == Direction::Receive && other.state.is_connected()
-            };
-            neighbors.add(&peer, is_sending && link.mailbox.is_none() && links.iter().any(is_read));
+            neighbors.add(&peer, is_sending && link.mailbox.is_none() && read.contains(&link.id));
         }
     }
     neighbors

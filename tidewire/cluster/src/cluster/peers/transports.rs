@@ -252,19 +252,15 @@ impl Links {
     /// Returns `timeout`, extended for the round trip to the peer `id`.
     pub(in crate::cluster) fn timeout_for(&self, id: &str, timeout: Duration) -> Duration {
         let state = self.state.lock();
-        let peer = state.roll.peers().find(|(known, _)| known.as_str() == id);
-        peer.map_or(timeout, |(_, peer)| self.transports.timeout_for(peer, timeout))
+        let peer = ClusterId::new(id).ok().and_then(|id| state.roll.get(&id)?.peer());
+        peer.map_or(timeout, |peer| self.transports.timeout_for(peer, timeout))
     }
 
     /// Returns `timeout`, extended for the longest round trip to any peer.
     pub(in crate::cluster) fn timeout_for_all(&self, timeout: Duration) -> Duration {
         let state = self.state.lock();
-        state
-            .roll
-            .peers()
-            .map(|(_, peer)| self.transports.timeout_for(peer, timeout))
-            .max()
-            .unwrap_or(timeout)
+        let peers = state.roll.index().by_transport.values().filter_map(|id| state.roll.peer(id).ok());
+        peers.map(|peer| self.transports.timeout_for(peer, timeout)).max().unwrap_or(timeout)
     }
 
     /// Starts another transport, and enables the peers that were disabled because it was missing.

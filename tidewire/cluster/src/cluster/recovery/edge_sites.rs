@@ -33,7 +33,9 @@ pub(super) fn is_edge_tree<'p>(mut peers: impl Iterator<Item = &'p Peer>, tree: 
 
 impl Links {
     pub(super) fn is_edge_tree(&self, tree: &str) -> bool {
-        is_edge_tree(self.state.lock().roll.active().map(|(_, peer, _)| peer), tree)
+        let roll = &self.state.lock().roll;
+        TreeName::new(tree)
+            .is_ok_and(|name| is_edge_tree(roll.active_in(&name).map(|(_, peer, _)| peer), tree))
     }
 }
 

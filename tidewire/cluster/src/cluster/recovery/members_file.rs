@@ -3,6 +3,7 @@
 //! The copy on a site's machine is usually outdated, so only a new, rejoining or restored site adopts its entries, apart from
 //! the trees that the configuration needs. It never replaces a peer or a tree that the site has.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -58,8 +59,9 @@ impl Recovery {
                 missing.retired.push(site.clone());
             }
         }
+        let mut ids: BTreeSet<String> = config.peers.iter().map(|peer| peer.id.clone()).collect();
         for peer in file.peers {
-            let is_listed = config.peers.iter().chain(&missing.peers).any(|listed| listed.id == peer.id);
+            let is_listed = !ids.insert(peer.id.clone());
             if !is_listed && meta.get(&keys::PEER.of(&peer.id)).await?.is_none() {
                 self.links.check_peer(&peer).map_err(invalid)?;
                 missing.peers.push(peer);

@@ -116,18 +116,22 @@ impl Links {
         let positions = enrolled.cursors.stored();
         let is_unheard = |id: &&ClusterId| {
             let has_taken_writes =
-                positions.iter().any(|(name, cursor)| cursor.is_some() && *name == consumer(id));
+                || positions.iter().any(|(name, cursor)| cursor.is_some() && *name == consumer(id));
             let shipper = state.shippers.get(&((*id).clone(), name.clone()));
             state.roll.peer(id).is_ok_and(|peer| peer.mailbox.is_none() && !peer.is_edge_reader(name))
                 && shipper.is_some_and(|shipper| {
                     shipper.status().sessions == 0
-                        && !shipper.failure().is_some_and(|it| has_another_tree(&it, has_taken_writes))
+                        && !shipper.failure().is_some_and(|it| has_another_tree(&it, has_taken_writes()))
                 })
         };
         let unheard = peers.iter().filter(is_unheard).cloned().collect();
         let answers = peers.into_iter().map(answer).collect();
-        let givers: Vec<ClusterId> =
-            state.roll.active().filter(|(_, peer, _)| peer.brings(name)).map(|(id, ..)| id.clone()).collect();
+        let givers: Vec<ClusterId> = state
+            .roll
+            .active_in(name)
+            .filter(|(_, peer, _)| peer.brings(name))
+            .map(|(id, ..)| id.clone())
+            .collect();
         drop(state);
         let can_be_seeded =
             server.is_some_and(|server| givers.iter().any(|peer| server.seed_obstacle(name, peer).is_none()));

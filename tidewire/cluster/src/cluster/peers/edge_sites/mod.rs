@@ -33,14 +33,14 @@ impl Links {
     /// Returns whether a tree is sent to edge sites, and no peer sends it here.
     pub(in crate::cluster) fn has_only_readers(&self, tree: &TreeName) -> bool {
         let roll = &self.state.lock().roll;
-        roll.active().all(|(_, peer, _)| !peer.brings(tree))
-            && roll.active().any(|(_, peer, _)| peer.gets(tree) && peer.is_edge_reader(tree))
+        roll.active_in(tree).all(|(_, peer, _)| !peer.brings(tree))
+            && roll.active_in(tree).any(|(_, peer, _)| peer.gets(tree) && peer.is_edge_reader(tree))
     }
 
     /// Returns the peers that send a tree to this site, provided that it dials them all and may only read the tree.
     pub(in crate::cluster) fn hubs_of_read_only_tree(&self, tree: &TreeName) -> Vec<ClusterId> {
         let roll = &self.state.lock().roll;
-        let senders: Vec<_> = roll.active().filter(|(_, peer, _)| peer.brings(tree)).collect();
+        let senders: Vec<_> = roll.active_in(tree).filter(|(_, peer, _)| peer.brings(tree)).collect();
         let is_read_only = senders.iter().all(|(_, peer, _)| peer.dial == Dial::Out && !peer.may_read(tree));
         senders.into_iter().filter(|_| is_read_only).map(|(id, ..)| id.clone()).collect()
     }

@@ -30,8 +30,8 @@ impl Links {
     /// Returns the longest `expect_every` of the peers that exchange a tree with this site and can answer.
     fn own_mailbox_delay(&self, tree: &Tree) -> Duration {
         let (name, state) = (&tree.identity().tree, self.state.lock());
-        let peers = state.roll.active().map(|(_, peer, _)| peer);
-        let by_mailbox = peers.filter(|peer| peer.mailbox.is_some() && !peer.is_never_heard());
+        let peers = state.roll.active_by_mailbox().map(|(_, peer, _)| peer);
+        let by_mailbox = peers.filter(|peer| !peer.is_never_heard());
         let of_tree = by_mailbox.filter(|peer| peer.gets(name) || peer.brings(name));
         of_tree.map(crate::config::Peer::expect_every_or_default).max().unwrap_or_default()
     }
@@ -39,7 +39,7 @@ impl Links {
     /// Returns the longest `expect_every` of the peers that exchange a tree with this site over connections.
     fn own_absence(&self, tree: &Tree) -> Duration {
         let (name, state) = (&tree.identity().tree, self.state.lock());
-        let of_tree = state.roll.active().filter(|(_, peer, _)| peer.gets(name) || peer.brings(name));
+        let of_tree = state.roll.active_in(name).filter(|(_, peer, _)| peer.gets(name) || peer.brings(name));
         of_tree.filter_map(|(_, peer, _)| peer.expected_absence()).max().unwrap_or_default()
     }
 
@@ -66,7 +66,7 @@ impl Links {
 
     /// Returns whether this site has a mailbox peer, or another site of the tree reports one.
     pub(in crate::cluster) fn uses_mailboxes(&self, tree: &Tree) -> bool {
-        let has_own = self.state.lock().roll.active().any(|(_, peer, _)| peer.mailbox.is_some());
+        let has_own = self.state.lock().roll.active_by_mailbox().next().is_some();
         has_own || !self.longest_mailbox_delay(tree).is_zero()
     }
 

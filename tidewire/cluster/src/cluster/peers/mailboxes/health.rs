@@ -21,7 +21,7 @@ impl Links {
     /// Returns the `expect_every` of each mailbox peer.
     pub(super) fn mailbox_intervals(&self) -> Vec<(String, Duration)> {
         let state = self.state.lock();
-        let by_mailbox = state.roll.active().filter(|(_, peer, _)| peer.mailbox.is_some());
+        let by_mailbox = state.roll.active_by_mailbox();
         by_mailbox.map(|(id, peer, _)| (id.to_string(), peer.expect_every_or_default())).collect()
     }
 
@@ -32,9 +32,8 @@ impl Links {
             if state.roll.sealed().any(|site| site.as_str() == origin) {
                 return None;
             }
-            state.roll.peers().any(|(id, peer)| {
-                id.as_str() == origin && (peer.link_url().is_some() || peer.mailbox.is_some())
-            })
+            let peer = ClusterId::new(origin).ok().and_then(|id| state.roll.get(&id)?.peer());
+            peer.is_some_and(|peer| peer.link_url().is_some() || peer.mailbox.is_some())
         };
         // The writes of a site without a link of its own may come through any of the mailboxes.
         let carriers = self.mailbox_intervals().into_iter().filter(|(id, _)| !is_peer || id == origin);

@@ -190,7 +190,8 @@ impl ScheduledComparisons {
     /// Returns the last results for a tree, sorted by peer.
     pub(in crate::cluster) fn status(&self, tree: &TreeName) -> Vec<ComparisonStatus> {
         let schedules = self.schedules.lock();
-        let of_tree = schedules.iter().filter(|((name, _), _)| name == tree.as_str());
+        // No name of a site begins with a later character than `~`.
+        let of_tree = schedules.range((tree.to_string(), String::new())..=(tree.to_string(), "~".to_owned()));
         let statuses = of_tree.map(|((_, peer), schedule)| ComparisonStatus {
             peer: peer.clone(),
             every_seconds: schedule.occasion.interval().as_secs(),
