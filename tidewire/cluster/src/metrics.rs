@@ -19,7 +19,7 @@ tidewire_core::metrics! {
         /// name of a configured one, or `custom` for that of an embedding program.
         damaged_frames: Counter = "tidewire_damaged_frames" by transport,
         /// Connections not admitted as a peer, across all transports. The replication port allows 64 such connections
-        /// and closes the oldest to make room.
+        /// and closes one to make room.
         unknown_connections: OptionalGauge = "tidewire_unknown_connections",
         /// Open connections to the Redis port. The status shows them as `listen.redis_connections`.
         redis_connections: OptionalGauge = "tidewire_redis_connections",

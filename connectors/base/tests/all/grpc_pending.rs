@@ -189,7 +189,7 @@ async fn ten_thousand_garbage_connections_cost_no_memory() {
 }
 
 #[tokio::test]
-async fn idle_connections_are_closed_after_the_deadline_and_the_oldest_first_when_they_are_many() {
+async fn idle_connections_are_closed_after_the_deadline_and_some_at_once_when_they_are_many() {
     let _shared = PROCESS.read().await;
     let mut listener = transport().listen().await.unwrap();
     let address = listener.address();
@@ -205,14 +205,13 @@ async fn idle_connections_are_closed_after_the_deadline_and_the_oldest_first_whe
     }
     // A real peer comes through a full house, and stays.
     let (mut mine, mut theirs) = joined(&address, &mut *listener).await;
-    let (early, late) = idle.split_at_mut(10);
-    for stream in early {
-        closed(stream).await;
+    for mut stream in idle.drain(MAX_STRANGERS / 2..MAX_STRANGERS / 2 + 10) {
+        closed(&mut stream).await;
     }
-    assert!(start.elapsed() < HELLO_DEADLINE, "the oldest make room: {:?}", start.elapsed());
+    assert!(start.elapsed() < HELLO_DEADLINE, "ten make room: {:?}", start.elapsed());
     tokio::time::resume();
     drop(release);
-    for stream in late {
+    for stream in &mut idle {
         closed(stream).await;
     }
     assert!(start.elapsed() >= HELLO_DEADLINE, "{:?}", start.elapsed());

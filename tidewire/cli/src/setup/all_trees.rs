@@ -12,7 +12,7 @@ use tidewire_core::cursors::SINK;
 use tidewire_core::error::{Error, ErrorKind};
 
 use super::all_sites::{print_lines, verdict};
-use super::edges::changes::change_all;
+use super::edges::changes::{active_sites, change_all};
 use super::member_files::{EntryList, MemberFiles, SiteFiles, remove_tree};
 use super::refusal;
 use super::repair_plan::RepairPlan;
@@ -167,9 +167,8 @@ pub(crate) fn delete(
         }
     }
     files.save()?;
-    // An edge site keeps its own tree, which it may still be writing.
-    let drop_it = |site: &str, settings: &mut EdgeSettings| {
-        settings.trees.retain(|tree| tree.name != *name || site == name);
+    let drop_it = |_: &str, settings: &mut EdgeSettings| {
+        settings.trees.retain(|tree| tree.name != *name);
         Ok(())
     };
     change_all(&mut files, &survey, &drop_it, connection, out)?;
@@ -208,6 +207,12 @@ fn check_deletion(
     if let Some(site) = plan.survey.missing_site().filter(|_| !force) {
         return Err(refusal(&format!(
             "the profile does not list {site}, which would keep the tree; use the current profile, or add --force"
+        )));
+    }
+    if active_sites(&plan.files, plan.survey).contains(name) {
+        return Err(refusal(&format!(
+            "the edge site {name} would go on writing its tree, and no hub would take the writes; run \
+             `tidewire peers retire {name}` first"
         )));
     }
     check_unlisted(plan.survey, name, "remove it there and send SIGHUP")?;

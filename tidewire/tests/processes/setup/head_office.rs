@@ -34,6 +34,17 @@ fn a_shop_follows_its_hub_to_another_address_and_survives_a_wrong_one() {
     operator.run(r#"crash hub; sed -i "s/^replication = .*/replication = \"$d\"/" machines/hub/tidewire.toml; start hub"#);
     operator.until("tidewire put one sale paid --at one && tidewire get one sale", "paid");
     operator.until("tidewire edges list one --json", r#""pending":[]"#);
+
+    operator.run("tidewire edges set '*' --hub-url https://$d; tidewire invite three=127.0.0.2 --edge");
+    operator.run(r#"grep "url = \"https://$d\"" shop/three/*.toml"#);
+}
+
+#[test]
+fn a_command_that_would_stop_the_sales_or_the_prices_is_refused() {
+    let mut operator = fleet("");
+    operator.fails("tidewire trees set one home=hub --all", 1, "could no longer write its tree");
+    operator.fails("tidewire trees set catalogue home=hub", 1, "cannot have a home");
+    operator.fails("tidewire trees delete one --all --force", 1, "run `tidewire peers retire one` first");
 }
 
 #[test]

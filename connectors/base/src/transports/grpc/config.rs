@@ -25,8 +25,8 @@ pub(super) const MAX_FRESH_CONNECTIONS: usize = 4;
 pub(super) const FIRST_ANSWER: Duration = Duration::from_secs(1);
 /// The maximum number of pending connections, which are those without an admitted link.
 ///
-/// At the limit, the oldest is closed to make room for the newest. Clients that are idle or send a `Hello` that is
-/// refused therefore cannot lock a peer out.
+/// At the limit, the oldest of the younger half is closed to make room for the newest. Clients that are idle or send a
+/// `Hello` that is refused therefore cannot lock a peer out.
 pub const MAX_STRANGERS: usize = 64;
 /// How long a connection may remain without a link, and a stream without its `Hello`. Refused links do not extend it.
 pub const HELLO_DEADLINE: Duration = Duration::from_secs(5);

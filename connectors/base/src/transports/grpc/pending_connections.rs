@@ -1,8 +1,9 @@
 //! Limits the number and lifetime of accepted connections on which no peer has been admitted.
 //!
 //! A connection is pending until a session admits one of its links, regardless of what it sends, and becomes pending
-//! again when its last admitted link ends. When there are too many, the oldest is closed, so that idle or refused
-//! clients cannot lock a peer out.
+//! again when its last admitted link ends. When there are too many, one is closed, so that idle or refused
+//! clients cannot lock a peer out. The older half is spared, or a thousand peers that call at once would push each other
+//! out before any had finished its handshake.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -54,19 +55,20 @@ impl PendingConnections {
     }
 
     fn enter(&self, visitor: &Arc<Visitor>) -> u64 {
-        let mut oldest = None;
+        let mut displaced = None;
         let number = {
             let mut register = self.0.lock();
             if register.waiting.len() >= MAX_STRANGERS {
-                oldest = register.waiting.pop_first().and_then(|(_, visitor)| visitor.upgrade());
+                let middle = register.waiting.keys().nth(MAX_STRANGERS / 2).copied();
+                displaced = middle.and_then(|number| register.waiting.remove(&number)?.upgrade());
             }
             register.next += 1;
             let number = register.next;
             register.waiting.insert(number, Arc::downgrade(visitor));
             number
         };
-        if let Some(oldest) = oldest {
-            oldest.kill.cancel();
+        if let Some(displaced) = displaced {
+            displaced.kill.cancel();
         }
         number
     }
@@ -263,7 +265,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn at_the_bound_the_oldest_pending_connection_goes_and_the_known_stay() {
+    async fn at_the_bound_the_oldest_of_the_younger_half_goes_and_the_known_stay() {
         let pending = Arc::new(PendingConnections::default());
         let known = admit(&pending);
         let presence = known.said_hello();
@@ -271,10 +273,19 @@ mod tests {
         presence.admitted();
         let all: Vec<_> = (0..=MAX_STRANGERS).map(|_| admit(&pending)).collect();
         assert_eq!(pending.len(), MAX_STRANGERS);
-        assert!(all[0].kill.is_cancelled() && !all[1].kill.is_cancelled() && !known.kill.is_cancelled());
+        let closed = || (0..all.len()).filter(|index| all[*index].kill.is_cancelled()).collect::<Vec<_>>();
+        assert_eq!(closed(), [MAX_STRANGERS / 2]);
         drop(presence);
         assert_eq!(pending.len(), MAX_STRANGERS, "one without a link is pending again");
-        assert!(all[1].kill.is_cancelled() && !known.kill.is_cancelled());
+        assert_eq!(closed(), [MAX_STRANGERS / 2, MAX_STRANGERS / 2 + 1]);
+        assert!(!known.kill.is_cancelled());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn some_of_a_thousand_callers_at_once_get_the_time_for_their_handshakes() {
+        let pending = Arc::new(PendingConnections::default());
+        let all: Vec<_> = (0..1_000).map(|_| admit(&pending)).collect();
+        assert!(all[..MAX_STRANGERS / 2].iter().all(|visitor| !visitor.kill.is_cancelled()));
     }
 
     #[tokio::test(start_paused = true)]
@@ -300,16 +311,17 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_refused_hello_changes_neither_the_place_nor_the_time_of_a_connection() {
         let pending = Arc::new(PendingConnections::default());
+        let _older: Vec<_> = (0..MAX_STRANGERS / 2).map(|_| admit(&pending)).collect();
         let refused = admit(&pending);
         let links = [refused.said_hello(), refused.said_hello()];
-        assert!(pending.len() == 1 && !refused.was_admitted());
-        let _others: Vec<_> = (1..MAX_STRANGERS).map(|_| admit(&pending)).collect();
+        assert!(pending.len() == MAX_STRANGERS / 2 + 1 && !refused.was_admitted());
+        let _younger: Vec<_> = (1..MAX_STRANGERS / 2).map(|_| admit(&pending)).collect();
         tokio::time::advance(HELLO_DEADLINE / 2).await;
         drop(links);
         assert_eq!(refused.deadline(), Some(Instant::now() + HELLO_DEADLINE / 2), "from when it came");
         assert!(!refused.kill.is_cancelled());
         let peer = admit(&pending);
-        assert!(refused.kill.is_cancelled() && pending.len() == MAX_STRANGERS, "it is the oldest");
+        assert!(refused.kill.is_cancelled() && pending.len() == MAX_STRANGERS, "it has kept its place");
         peer.said_hello().admitted();
         assert!(peer.was_admitted() && !peer.kill.is_cancelled());
     }

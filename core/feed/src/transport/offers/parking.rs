@@ -36,7 +36,7 @@ struct Queue {
     offers: u64,
     /// Whether a caller has given up since the last offer.
     was_missed: bool,
-    /// What the peer is told with each offer.
+    /// The message in the reply to each offer.
     message: Bytes,
     /// The newest offer, until it is read.
     heard: Option<HeardOffer>,
@@ -63,7 +63,7 @@ impl OfferedLinks {
         Self { state: Arc::default(), changed: Arc::new(Latest::new(())), on_return: Arc::new(on_return) }
     }
 
-    /// Sets what the peer is told. If that changes, its parked link ends, so that it calls again.
+    /// Sets the message for the peer. If that changes, its parked link ends, so that it calls again.
     pub fn set_message(&self, message: Bytes) {
         if std::mem::replace(&mut self.state.lock().message, message.clone()) != message {
             self.changed.set(());

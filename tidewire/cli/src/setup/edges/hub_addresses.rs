@@ -1,16 +1,19 @@
 //! Decides at which addresses an edge site dials its hubs. Does no I/O.
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::str::FromStr;
 
-use tidewire_cluster::config::Peer;
+use tidewire_cluster::config::{HubAddress, Peer};
 use tidewire_cluster::internal::url_host;
 use tidewire_cluster::status::Status;
 use tidewire_cluster::terminal::CommandFailure;
 use ureq::http::Uri;
 
+use super::changes::active_sites;
 use crate::client::{Profile, ProfileSite};
 use crate::setup::address::SiteAddress;
+use crate::setup::member_files::{EntryList, MemberFiles};
 use crate::setup::survey::Survey;
 
 /// The argument `[HUB=]URL` of `--hub-url`.
@@ -54,6 +57,22 @@ pub(in crate::setup) fn hubs(survey: &Survey, given: &[HubUrl]) -> Result<Vec<Pe
         }
     }
     sites.into_iter().map(|site| entry(survey, site, given)).collect()
+}
+
+/// Gives a hub the addresses to which `edges set` has moved it, if all edge sites have the same.
+pub(super) fn follow_move(files: &MemberFiles, survey: &Survey, hub: &mut Peer) {
+    let (mut addresses, mut has_moved) = (BTreeSet::new(), false);
+    for site in active_sites(files, survey).iter().map(|name| &files.sites[name]) {
+        let invited = site.listed.peers.named(&hub.id).map(|peer| HubAddress::of(peer).urls);
+        let told = site.members.edge.as_ref().and_then(|settings| settings.hubs.named(&hub.id));
+        let told = told.map(|hub| hub.urls.clone());
+        has_moved |= told.is_some() && told != invited;
+        addresses.extend(told.or(invited));
+    }
+    let agreed = addresses.pop_first().filter(|_| has_moved && addresses.is_empty()).unwrap_or_default();
+    if let Some((first, others)) = agreed.split_first() {
+        (hub.url, hub.other_urls) = (Some(first.clone()), others.to_vec());
+    }
 }
 
 fn entry(survey: &Survey, hub: &ProfileSite, given: &[HubUrl]) -> Result<Peer, CommandFailure> {

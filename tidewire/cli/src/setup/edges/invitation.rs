@@ -52,7 +52,10 @@ pub(in crate::setup) fn add(
     check_settled(survey)?;
     check_room(survey, name)?;
     let invitation = Invitation::new(&files, survey, site, reads)?;
-    let hubs = hub_addresses::hubs(survey, hub_urls)?;
+    let mut hubs = hub_addresses::hubs(survey, hub_urls)?;
+    for hub in hubs.iter_mut().filter(|hub| !hub_urls.iter().any(|url| url.is_for(&hub.id))) {
+        hub_addresses::follow_move(&files, survey, hub);
+    }
     check_hubs(&files, survey, site, (&hubs, !hub_urls.is_empty()))?;
     let config = invitation.template(survey, is_secured).render(site, &invitation.hub_entries(hubs))?;
 

@@ -50,7 +50,7 @@ pub struct SetEdgesArgs {
     selection: EdgeSelection,
     /// A shared tree that the edge sites read; may be repeated. They remove their copies of the shared trees that are not
     /// named, and of all with --read ''
-    #[arg(long = "read", value_name = "TREE", required_unless_present = "hub_urls")]
+    #[arg(long = "read", value_name = "TREE", value_delimiter = ',', required_unless_present = "hub_urls")]
     reads: Vec<String>,
     /// The address at which they dial a hub; may be repeated. With several hubs, name the hub. They keep the old addresses
     /// until a new one has answered

@@ -273,7 +273,7 @@ impl Links {
         keep_collected(tasks, keeper);
         site_tree.replication.get_or_init(|| enrolled.clone());
         state.trees.insert(name, enrolled);
-        // The name may be that of a deleted tree, which the edge sites were told is no longer sent.
+        // The name may be that of a deleted tree, which the edge sites believe is no longer sent.
         self.update_hub_messages(&state);
         Ok(())
     }

@@ -115,6 +115,9 @@ impl TreeLifecycle {
             self.check_tree(&settings)?;
             if let Some(tree) = self.trees.find(&settings.name) {
                 check_pinned(&tree, &settings)?;
+                if let Some(home) = settings.home.as_ref().filter(|_| settings.home != before.home) {
+                    self.links.check_home_for_edge_sites(&tree.identity().tree, home)?;
+                }
                 self.logs.check_log_provider(&settings)?;
                 self.eviction.check_eviction_settings(&tree, &settings)?;
                 if let Ok(wanted) = settings.interest() {

@@ -9,6 +9,7 @@ pub(in crate::cluster) mod status;
 
 use std::collections::BTreeSet;
 
+use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::tree::{LogView, Tree};
 
@@ -22,6 +23,25 @@ impl Links {
 
     pub(in crate::cluster) fn is_edge_site(&self, peer: &ClusterId) -> bool {
         self.state.lock().roll.peer(peer).is_ok_and(|peer| peer.dial == Dial::In)
+    }
+
+    /// Refuses a home that would stop the writes of an edge site, or wait for one that only reads the tree.
+    pub(in crate::cluster) fn check_home_for_edge_sites(
+        &self,
+        tree: &TreeName,
+        home: &str,
+    ) -> Result<(), Error> {
+        let roll = &self.state.lock().roll;
+        let mut edges = roll.active_in(tree).filter(|(_, peer, _)| peer.takes_edge_settings());
+        let Some((site, ..)) = edges.find(|(_, peer, _)| peer.may_read(tree) && peer.id != home) else {
+            return Ok(());
+        };
+        let message = if site.as_str() == tree.as_str() {
+            format!("the edge site {site} could no longer write its tree if {home} were the home")
+        } else {
+            format!("tree {tree} cannot have a home, because edge sites such as {site} read it")
+        };
+        Err(Error::new(ErrorKind::Conflict, message))
     }
 
     /// Returns whether the links of `peer` may not bring the writes that an operator asks it for.

@@ -53,12 +53,12 @@ impl Links {
         Ok(())
     }
 
-    /// Sets what each edge site is told when it calls.
+    /// Sets the message that each edge site gets when it calls.
     pub(in crate::cluster::peers) fn update_hub_messages(&self, state: &LinksState) {
         state.roll.peers().for_each(|(id, _)| self.update_hub_message(id, state));
     }
 
-    /// A site that is paused or sealed may have been stolen, and is told nothing.
+    /// A site that is paused or sealed may have been stolen, and gets no message.
     fn update_hub_message(&self, id: &ClusterId, state: &LinksState) {
         let Some(entry) = state.roll.get(id) else { return };
         let Some(peer) = entry.peer().filter(|peer| peer.dial == Dial::In) else { return };

@@ -28,7 +28,7 @@ use crate::status::{HealthProblem, ProblemSeverity, ProblemSubject};
 /// How long a tree may be missing from the messages of all connected hubs. Another hub may be about to connect, or a change
 /// may be reaching the hubs one after another.
 const WITHDRAWAL_DELAY: Duration = Duration::from_secs(5);
-/// How long a new address may fail before the hubs are told. A new hub may still be starting.
+/// How long a new address may fail before that is reported to the hubs. A new hub may still be starting.
 const ADDRESS_PATIENCE: Duration = Duration::from_secs(30);
 /// The shortest and the longest pause before unfinished work is tried again.
 const RETRY_PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
