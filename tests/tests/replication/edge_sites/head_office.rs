@@ -219,8 +219,8 @@ fn shops_learn_nothing_of_the_retirement_of_others_and_share_one_problem_when_ov
         }
         world.start_all().await;
         sleep(20 * SECOND).await;
-        for shop in 3..9 {
-            world.sites[shop].crash().await;
+        for shop in &mut world.sites[3..9] {
+            shop.crash().await;
         }
         sleep(2 * MINUTE).await;
         assert_eq!(

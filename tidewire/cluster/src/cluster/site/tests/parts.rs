@@ -31,7 +31,7 @@ async fn lifecycle() -> (Arc<TreeLifecycle>, SiteResources) {
     let builder = builder.meta(Arc::new(MemMeta::new())).transport(Arc::new(transport));
     let (links, resources) =
         builder.simulated(Duration::from_millis(3)).open_components(None).await.expect("opens");
-    links.complete_roll();
+    links.recall(&[]).await.expect("has no peers");
     let lifecycle = TreeLifecycle::new(&Arc::new(RecoveryStatus::new(id)), &links).await.expect("built");
     lifecycle.create(TreeConfig::new("t"), false).await.expect("created");
     (Arc::new(lifecycle), resources)
