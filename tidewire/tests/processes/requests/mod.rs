@@ -27,13 +27,15 @@ const PATIENCE_SECONDS: usize = 5;
 /// Completing its return waits 8 s for them. A comparison waits up to 20 s for its turn, and 10 s for writes in transit.
 const PEER_PATIENCE_SECONDS: usize = 45;
 /// What one server and a sink into a file never get to, with the reason.
-const OUT_OF_REACH: [(&str, &str); 21] = [
+const OUT_OF_REACH: [(&str, &str); 23] = [
     ("acceptProblem", "no example knows the ID of a problem"),
     ("acknowledgeWake", "no webhook is allowed"),
     ("acknowledgeWakeOfDefaultTree", "no webhook is allowed"),
     ("acknowledgeChanges", "no example knows a cursor of this log"),
     ("takeOverSink", "no other site shares the sink"),
     ("moveTree", "the tree has no home"),
+    ("setEdge", "the peer is no edge site"),
+    ("renewEdge", "the peer is no edge site"),
     ("skipSinkRecord", "a file takes every record"),
     ("getSinkDeadLetter", "a file takes every record"),
     ("dropSinkDeadLetter", "a file takes every record"),

@@ -11,8 +11,7 @@ causes! {
     /// Edge sites keep running as they were, because they cannot apply a change. See `docs/operate/edge-sites.md`.
     CHANGE_REFUSED = "edge.change_refused", EDGE_SITES {
         message: "{sites} cannot apply a change; {first} says: {reason}",
-        remedy: "`tidewire edges list` shows each reason; remove its cause, or correct the change with `tidewire edges set` or \
-            `tidewire edges renew`",
+        remedy: "`tidewire edges list` shows each reason; remove its cause, or repeat the command with a correction",
     }
     /// Edge sites of release 0.6 keep running as they were, and apply the change after their upgrade.
     OLD_RELEASE = "edge.old_release", EDGE_SITES {
@@ -32,6 +31,6 @@ causes! {
     /// The edge site's copy would be frozen, so it refuses to serve it.
     TREE_WITHDRAWN = "edge.tree_withdrawn", LINK_REFUSED {
         message: "tree {tree} is not served, because the hubs no longer send it",
-        remedy: "at head office, run `tidewire edges set {site}` with a `--read` for each tree that it should have",
+        remedy: "at head office, run `tidewire edges set {site} --read TREE`, with a `--read` for each tree that it should have",
     }
 }
