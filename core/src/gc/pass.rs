@@ -185,18 +185,21 @@ fn snapshot_frees_something(tree: &Tree, wanted: Lsn) -> bool {
 
 fn tell(report: &GcReport) {
     let held_by = report.held_by();
-    tracing::info!(
-        tree = %report.tree,
-        dry_run = report.dry_run,
-        records = report.trimmed_records,
-        bytes = report.trimmed_bytes,
-        retained = report.after.retained_bytes,
-        keep = %report.keep,
-        held_by,
-        reaped = report.reaping.gone.total(),
-        dead = report.reaping.left.total(),
-        "log collected"
-    );
+    // Every tree has a pass at each interval, so a hub with many quiet trees would log little else.
+    if report.trimmed_records > 0 || report.reaping.gone.total() > 0 {
+        tracing::info!(
+            tree = %report.tree,
+            dry_run = report.dry_run,
+            records = report.trimmed_records,
+            bytes = report.trimmed_bytes,
+            retained = report.after.retained_bytes,
+            keep = %report.keep,
+            held_by,
+            reaped = report.reaping.gone.total(),
+            dead = report.reaping.left.total(),
+            "log collected"
+        );
+    }
     // Passes follow each other closely while memory is short, and most of them trim nothing.
     for consumer in report.fell_off().filter(|_| report.trimmed_records > 0) {
         tracing::warn!(
