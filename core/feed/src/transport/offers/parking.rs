@@ -42,7 +42,7 @@ struct Queue {
     heard: Option<HeardOffer>,
 }
 
-/// What an offer shows about its sender.
+/// The details of its sender that an offer shows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HeardOffer {
     /// Its report. Release 0.6 sends none, and reads no message.

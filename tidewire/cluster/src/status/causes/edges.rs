@@ -23,7 +23,7 @@ causes! {
         message: "this hub has missed a change to the settings of {sites}",
         remedy: "run `tidewire doctor --fix` with the current profile",
     }
-    /// Certificates of edge sites expire within 60 days. Once one has expired, somebody has to copy a new one to its machine.
+    /// Certificates of edge sites expire within 60 days. Once one has expired, you have to copy a new one to its machine.
     CERTIFICATES_EXPIRING = "edge.certificates_expiring", CERTIFICATE_EXPIRING {
         message: "the certificates of {sites} need renewing; that of {first} {expiry}",
         remedy: "run `tidewire edges renew '*'`, and see that those sites connect before then",

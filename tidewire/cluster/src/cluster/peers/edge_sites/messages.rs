@@ -1,4 +1,4 @@
-//! What a hub and an edge site tell each other with each offered link. `docs/internals/format.md` describes both.
+//! The messages that a hub and an edge site exchange with each offered link. `docs/internals/format.md` describes both.
 
 use bytes::Bytes;
 use prost::Message;

@@ -16,7 +16,7 @@ pub(super) struct Layout {
     pub(super) peers: Vec<Peer>,
 }
 
-/// What an edge site stores about the changes from its hubs.
+/// The stored record of the changes that an edge site has from its hubs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(default)]
 pub(super) struct AppliedSettings {
@@ -68,6 +68,16 @@ impl Layout {
     pub(super) fn shared_trees(&self, site: &str) -> BTreeSet<String> {
         let rights = self.hubs(site).flat_map(|hub| &hub.rights);
         rights.map(|right| right.tree.clone()).filter(|tree| tree != site).collect()
+    }
+
+    /// Returns the listed entry of a hub with other addresses. A new hub gets the settings of the first one, such as its proxy.
+    pub(super) fn entry_for(&self, site: &str, address: &HubAddress) -> Option<Peer> {
+        let HubAddress { id, urls, certificate } = address.clone();
+        let new =
+            || self.hubs(site).next().map(|model| Peer { id: id.clone(), certificate, ..model.clone() });
+        let hub = self.hubs(site).find(|hub| hub.id == id).cloned().or_else(new)?;
+        let (first, others) = urls.split_first()?;
+        Some(Peer { url: Some(first.clone()), other_urls: others.to_vec(), ..hub })
     }
 }
 
@@ -164,18 +174,6 @@ impl AppliedSettings {
             layout.peers.extend(hub.map(|hub| Peer { rights: rights.clone(), ..hub }));
         }
         layout
-    }
-}
-
-impl Layout {
-    /// Returns the listed entry of a hub with other addresses. A new hub gets the settings of the first one, such as its proxy.
-    pub(super) fn entry_for(&self, site: &str, address: &HubAddress) -> Option<Peer> {
-        let HubAddress { id, urls, certificate } = address.clone();
-        let new =
-            || self.hubs(site).next().map(|model| Peer { id: id.clone(), certificate, ..model.clone() });
-        let hub = self.hubs(site).find(|hub| hub.id == id).cloned().or_else(new)?;
-        let (first, others) = urls.split_first()?;
-        Some(Peer { url: Some(first.clone()), other_urls: others.to_vec(), ..hub })
     }
 }
 

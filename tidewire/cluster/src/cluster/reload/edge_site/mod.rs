@@ -33,7 +33,7 @@ const ADDRESS_PATIENCE: Duration = Duration::from_secs(30);
 /// The shortest and the longest pause before unfinished work is tried again.
 const RETRY_PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
 
-/// What an edge site keeps about the changes from its hubs.
+/// An edge site's state for the changes from its hubs.
 #[derive(Default)]
 pub(in crate::cluster) struct EdgeSite {
     /// The trees and peers of the configuration, before those changes.
@@ -43,7 +43,7 @@ pub(in crate::cluster) struct EdgeSite {
     reported: Mutex<Vec<String>>,
 }
 
-/// What the task remembers from one round to the next.
+/// The state that the task keeps between rounds.
 #[derive(Default)]
 struct Rounds {
     /// The settings in `members.toml`, until the first round has tried them.
