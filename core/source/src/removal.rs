@@ -9,6 +9,7 @@ use tidewire_core::tree::{COLLECTED, PositionName, SourceKeys};
 use tokio::time::timeout;
 
 use crate::host::SourceHost;
+use crate::ownership::Ownership;
 use crate::record::SiteRecord;
 use crate::slot::StoredSource;
 
@@ -50,6 +51,26 @@ impl SourceHost {
             Some((name.to_owned(), ownership.own_record()?.position.clone()?))
         });
         own.collect()
+    }
+
+    /// Returns each source of a tree with collected copies that only sealed sites have, and the site that ran it last.
+    pub fn abandoned_sources(&self, is_sealed: &dyn Fn(&ClusterId) -> bool) -> Vec<(String, ClusterId)> {
+        if self.tree().local_rows(&COLLECTED, None, 1).is_empty() {
+            return Vec::new();
+        }
+        let rows = self.tree().local_rows(&SourceKeys::records(), None, usize::MAX);
+        let mut abandoned = Vec::new();
+        for site in self.tree().source_access().writing_sites().into_iter().filter(is_sealed) {
+            for name in rows.iter().filter_map(|row| SourceKeys::name_in_record(&row.key, &site)) {
+                let Ok(Ownership { records, heard, .. }) = self.ownership(name, None) else { continue };
+                let running = records.iter().filter(|(_, record)| !record.is_released);
+                let running: Vec<&ClusterId> = running.map(|(site, _)| site).collect();
+                if running.last() == Some(&&site) && running.into_iter().chain(heard.keys()).all(is_sealed) {
+                    abandoned.push((name.to_owned(), site.clone()));
+                }
+            }
+        }
+        abandoned
     }
 
     /// Waits a few seconds at most until this site knows of any takeover of a source that happened before it started.

@@ -224,3 +224,31 @@ fn a_stolen_shop_changes_no_collected_row_or_position_of_another() {
         chain.demand_delivered_once().await;
     });
 }
+
+#[test]
+fn a_hub_reports_a_collector_that_only_its_sealed_predecessor_had() {
+    virtual_time(async {
+        let mut chain = Chain::start(1, 2, 1).await;
+        chain.world.sites[1].stop().await;
+        let sources = std::mem::take(&mut chain.world.sites[1].sources);
+        chain.start_all().await;
+        chain.sell(2, 1..4).await;
+        chain.demand_collected().await;
+        let is_reported = |chain: &Chain| {
+            let problems = cluster(&chain.world, 1).problems();
+            problems.iter().any(|problem| problem.cause.as_deref() == Some("source.abandoned"))
+        };
+        chain.world.sites[0].stop().await;
+        assert!(!is_reported(&chain));
+        cluster(&chain.world, 1).seal_peer("a").await.expect("sealed");
+        assert!(is_reported(&chain));
+
+        for (sources, is_abandoned) in [(Vec::new(), true), (sources, false)] {
+            chain.world.sites[1].stop().await;
+            chain.world.sites[1].sources = sources;
+            chain.world.start(1).await;
+            sleep(MINUTE).await;
+            assert_eq!(is_reported(&chain), is_abandoned);
+        }
+    });
+}

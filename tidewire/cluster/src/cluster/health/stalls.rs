@@ -93,6 +93,7 @@ impl Cluster {
             problems.extend(self.0.homes.stranded_consumers(&tree));
             problems.extend(self.0.homes.stranded_streams(&tree));
             problems.extend(self.0.homes.unrenewed_stream(&tree));
+            problems.extend(self.0.sources.abandoned(&tree, &|site| self.0.links.is_sealed(site.as_str())));
             problems.extend(stalled_writer(&tree));
             problems.extend(stalled_snapshot(&tree));
             problems.extend(stalled_load(&tree));

@@ -4,10 +4,12 @@ use std::sync::Arc;
 
 use tidewire_core::cursors::SOURCE;
 use tidewire_core::error::Error;
+use tidewire_core::id::ClusterId;
 use tidewire_core::tree::{CollectedTree, Tree};
 use tidewire_source::matches_tree;
 
 use super::Sources;
+use crate::status::{HealthProblem, ProblemSubject, causes};
 
 impl Sources {
     /// Lets the sources collect a tree that has just been connected.
@@ -26,6 +28,23 @@ impl Sources {
             self.retain_log(&tree).await?;
         }
         Ok(())
+    }
+
+    /// Returns a health problem for each source that collected into `tree` on a sealed site, and that no other site has.
+    pub(in crate::cluster) fn abandoned(
+        &self,
+        tree: &Tree,
+        is_sealed: &dyn Fn(&ClusterId) -> bool,
+    ) -> Vec<HealthProblem> {
+        let name = &tree.identity().tree;
+        let Some(open) = self.trees.get(name.as_str()) else { return Vec::new() };
+        let mut abandoned = open.source_host.abandoned_sources(is_sealed);
+        abandoned.retain(|(source, _)| !self.of_tree(name).contains(source));
+        let describe = |(source, site): (String, ClusterId)| {
+            causes::delivery::SOURCE_ABANDONED
+                .problem(ProblemSubject::of_tree(name).source(source), &[("site", &site)])
+        };
+        abandoned.into_iter().map(describe).collect()
     }
 
     async fn retain_log(&self, tree: &Tree) -> Result<(), Error> {

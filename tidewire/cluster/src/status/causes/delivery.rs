@@ -123,6 +123,12 @@ causes! {
         message: "source {source} ({tree}): {reason}",
         remedy: "act soon, because a slot retains the database's log until its disk is full",
     }
+    /// Nothing is collected, because the only site that had the source is sealed. See
+    /// `docs/operate/edge-sites.md#replacing-a-hub`.
+    SOURCE_ABANDONED = "source.abandoned", SOURCE_STALLED {
+        message: "source {source} ({tree}) no longer runs, because only {site} had it",
+        remedy: "add its [[sources]] section to this site and restart; if it has an owner, run `tidewire sources takeover {source} --tree {tree}`",
+    }
     /// A retry cannot fix the source's error. It keeps its position. See `docs/connect/sources.md`.
     SOURCE_HALTED = "source.halted", SOURCE_HALTED {
         message: "source {source} ({tree}) has halted: {reason}",
