@@ -29,6 +29,7 @@ use self::renewal::{PendingRenewal, unstored_ceiling};
 use self::watch::{ClockWatch, Look};
 use crate::error::{Error, ErrorKind, MetaError};
 use crate::id::{ClusterId, Hlc};
+use crate::limits::Limits;
 
 /// The distance between the wall clock and a new ceiling.
 const CEILING_LEAD_MS: u64 = 2_000;
@@ -296,8 +297,9 @@ impl HybridClock {
     /// for the first peer to report its time.
     ///
     /// # Errors
-    /// Fails like [`ready`](Self::ready), and with `Unavailable` while the wall clock is distrusted.
-    pub async fn ready_to_write(&self) -> Result<u64, Error> {
+    /// Fails like [`ready`](Self::ready), and with `Unavailable` while the wall clock is distrusted, or if the ceiling is
+    /// not stored within the commit deadline.
+    pub async fn ready_to_write(&self, limits: &Limits) -> Result<u64, Error> {
         self.activity.note_write();
         if self.watch.is_doubted() {
             Box::pin(self.await_objection()).await;
@@ -309,7 +311,7 @@ impl HybridClock {
             return Ok(wall);
         }
         // Boxed, so that the future of every other write stays small.
-        Box::pin(self.prepare_write()).await
+        Box::pin(self.prepare_write(limits.commit_deadline())).await
     }
 
     /// Gives a peer the time to contradict the clock after an allowed downtime. No reading may follow the clock before that.
@@ -322,8 +324,8 @@ impl HybridClock {
     }
 
     /// Renews the ceiling for a local write, and checks a distrusted wall clock again.
-    async fn prepare_write(&self) -> Result<u64, Error> {
-        let wall = self.ready().await?;
+    async fn prepare_write(&self, deadline: Duration) -> Result<u64, Error> {
+        let wall = self.ready_within(deadline).await?;
         if !self.watch.is_doubted() {
             return Ok(wall);
         }
@@ -333,7 +335,7 @@ impl HybridClock {
         }
         match self.doubt() {
             Some(doubt) => Err(doubt),
-            None => self.ready().await,
+            None => self.ready_within(deadline).await,
         }
     }
 

@@ -186,7 +186,7 @@ impl Coordinator {
         let any_tree = parts[0].tree.clone();
         let (mut work, mut tries) = (Work::Local(parts), CLOCK_TRIES);
         loop {
-            self.0.clock.ready_to_write().await?;
+            self.0.clock.ready_to_write(&self.0.limits).await?;
             let (returned, outcome) = self.submit(work, bytes).await?;
             work = returned;
             match outcome {

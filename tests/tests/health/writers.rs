@@ -132,3 +132,25 @@ fn snapshots_that_keep_failing_are_reported_and_recover_without_a_write() {
         assert!(world.tree(0).last_snapshot().is_some());
     });
 }
+
+#[test]
+fn the_writes_of_a_quiet_site_fail_at_their_deadline_while_its_metadata_hangs() {
+    virtual_time(async {
+        let mut world = World::new(3, 1);
+        world.sites[0].allow_meta_faults();
+        world.sites[0].limit(|limits| limits.commit_deadline = 2 * SECOND);
+        let mut world = watched(world).await;
+        let tree = world.tree(0);
+        world.sites[0].meta_faults().expect("allowed").hang();
+        tokio::time::sleep(30 * SECOND).await;
+        let puts = futures::future::join_all((0..100).map(|number| tree.put(format!("key {number}"), "v")));
+        // The first counter and the first stream also have to store a feature of the tree.
+        let stream = tree.stream("jobs");
+        let writes = async { tokio::join!(puts, tree.increment("count", 1), stream.append("item")) };
+        let (puts, counted, appended) =
+            tokio::time::timeout(3 * SECOND, writes).await.expect("all are answered");
+        assert!(puts.iter().all(Result::is_err) && counted.is_err() && appended.is_err());
+        drop((tree, stream));
+        demand_recovery(&mut world).await;
+    });
+}

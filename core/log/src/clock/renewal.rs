@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use super::HybridClock;
 use crate::error::{Error, ErrorKind, MetaError};
@@ -26,6 +26,12 @@ pub(super) fn unstored_ceiling(cause: MetaError) -> Error {
 }
 
 impl HybridClock {
+    /// Like [`ready`](Self::ready), but gives up if the store does not respond within `deadline`.
+    pub(super) async fn ready_within(&self, deadline: Duration) -> Result<u64, Error> {
+        let ready = timeout(deadline, self.ready()).await;
+        ready.unwrap_or_else(|_| Err(Error::unresponsive_metadata(deadline)))
+    }
+
     pub(super) fn begin_renewal(&self) {
         self.pending.lock().get_or_insert_with(|| PendingRenewal { since: Instant::now(), error: None });
     }
@@ -48,7 +54,7 @@ impl HybridClock {
         error.map(unstored_ceiling).or_else(|| {
             let waited = Some(since.elapsed()).filter(|waited| *waited >= UNRESPONSIVE_AFTER)?;
             let message = format!(
-                "the metadata store has not responded for {} s, so writes hang; \
+                "the metadata store has not responded for {} s, so writes fail; \
                  check the disk that holds data_dir, or the store if [site] is set",
                 waited.as_secs()
             );

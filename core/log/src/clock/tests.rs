@@ -138,17 +138,20 @@ async fn readings_do_not_follow_a_clock_that_jumps_and_no_write_is_taken_meanwhi
     let clock =
         HybridClock::open(machine.clone(), kept.clone(), Duration::from_secs(30)).await.expect("opens");
     clock.declare_peers(Some(&[ClusterId::new("b").expect("a name")]));
-    clock.ready_to_write().await.expect("takes writes");
+    clock.ready_to_write(&Limits::default()).await.expect("takes writes");
     machine.wall.fetch_add(MONTH, Ordering::Relaxed);
     for _ in 0..100 {
         machine.pass(1_000);
-        assert_eq!(clock.ready_to_write().await.expect_err("doubted").kind(), ErrorKind::Unavailable);
+        assert_eq!(
+            clock.ready_to_write(&Limits::default()).await.expect_err("doubted").kind(),
+            ErrorKind::Unavailable
+        );
         let promise = clock.tick().expect("promises go on");
         assert_eq!(promise.millis(), clock.wall_millis(), "by the steady clock");
     }
     assert_eq!(clock.wall_millis(), NOW + 100_000);
     machine.wall.fetch_sub(MONTH, Ordering::Relaxed);
-    clock.ready_to_write().await.expect("it is back");
+    clock.ready_to_write(&Limits::default()).await.expect("it is back");
     assert!(kept.0.lock().0.millis() < NOW + 110_000, "nothing of it is stored");
 }
 
@@ -170,11 +173,11 @@ async fn edge_clock(downtime: u64) -> (Arc<Machine>, HybridClock) {
 async fn an_edge_site_writes_after_an_allowed_downtime_however_long_it_then_stays_offline() {
     let ((machine, clock), began) = (edge_clock(MONTH / 10).await, tokio::time::Instant::now());
     assert!(clock.doubt().is_none(), "no alarm");
-    clock.ready_to_write().await.expect("takes writes");
+    clock.ready_to_write(&Limits::default()).await.expect("takes writes");
     assert_eq!(began.elapsed(), PEER_WAIT, "the hub had time to object");
     for day in 0..30 {
         machine.pass(MONTH / 30);
-        assert!(clock.ready_to_write().await.is_ok(), "day {day}");
+        assert!(clock.ready_to_write(&Limits::default()).await.is_ok(), "day {day}");
     }
     assert_eq!(began.elapsed(), PEER_WAIT, "later writes do not wait");
 }
@@ -183,9 +186,9 @@ async fn an_edge_site_writes_after_an_allowed_downtime_however_long_it_then_stay
 async fn an_edge_site_needs_its_hub_after_a_longer_downtime_and_obeys_it_after_any() {
     let hub = ClusterId::new("hub").expect("a name");
     let (_, clock) = edge_clock(MONTH).await;
-    clock.ready_to_write().await.expect_err("a month is too long");
+    clock.ready_to_write(&Limits::default()).await.expect_err("a month is too long");
     clock.hear(&hub, NOW + MONTH);
-    clock.ready_to_write().await.expect("confirmed");
+    clock.ready_to_write(&Limits::default()).await.expect("confirmed");
 
     let (_, clock) = edge_clock(MONTH / 10).await;
     let heartbeat_and_reply = async {
@@ -193,7 +196,7 @@ async fn an_edge_site_needs_its_hub_after_a_longer_downtime_and_obeys_it_after_a
         clock.tick().expect("a heartbeat");
         clock.hear(&hub, NOW + 1_000);
     };
-    let (written, ()) = tokio::join!(clock.ready_to_write(), heartbeat_and_reply);
+    let (written, ()) = tokio::join!(clock.ready_to_write(&Limits::default()), heartbeat_and_reply);
     written.expect_err("the hub's clock says that the site was hardly off");
     assert!(clock.ceiling().millis() < NOW + 60_000, "nothing has followed the wrong clock");
 }
@@ -207,7 +210,7 @@ async fn small_steps_of_the_clock_never_add_up_to_a_jump() {
     for step in 0..100 {
         machine.pass(1_500);
         machine.wall.fetch_add(1_000, Ordering::Relaxed);
-        assert!(clock.ready_to_write().await.is_ok(), "step {step}");
+        assert!(clock.ready_to_write(&Limits::default()).await.is_ok(), "step {step}");
         clock.tick().expect("tick");
     }
 }
@@ -224,6 +227,6 @@ async fn a_steady_clock_that_drifts_for_months_is_no_reason_to_doubt_the_time() 
         machine.pass(24 * 3_600_000);
         // The time of day is set right once a day, by 50 parts in a million.
         machine.wall.fetch_add(4_320, Ordering::Relaxed);
-        assert!(clock.ready_to_write().await.is_ok(), "day {day}");
+        assert!(clock.ready_to_write(&Limits::default()).await.is_ok(), "day {day}");
     }
 }

@@ -242,6 +242,17 @@ impl Error {
         io_causes(self).any(is_out_of_space)
     }
 
+    /// Creates the error for a write that has waited for the metadata store until its `deadline`.
+    #[doc(hidden)]
+    pub fn unresponsive_metadata(deadline: std::time::Duration) -> Self {
+        let message = format!(
+            "the metadata store did not respond within {} s: the write did not happen; \
+             check the disk that holds data_dir, or the store if [site] is set",
+            deadline.as_secs_f64()
+        );
+        Self::new(ErrorKind::Unavailable, message)
+    }
+
     /// Creates the error for data that was rejected in order to keep room on the disk.
     #[doc(hidden)]
     pub fn disk_full(details: String) -> Self {

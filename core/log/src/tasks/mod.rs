@@ -14,7 +14,8 @@ use std::task::{Context, Poll};
 
 use futures::FutureExt;
 use parking_lot::Mutex;
-use tokio::sync::oneshot;
+use tokio::runtime::Handle;
+use tokio::sync::{Semaphore, oneshot};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
 
@@ -22,6 +23,9 @@ pub use self::background::BackgroundLoop;
 use self::background::ProblemSlot;
 use crate::error::{Error, ErrorKind};
 use crate::logging::redacted;
+
+/// The most blocking threads of the runtime that [`Tasks::blocking_on_disk`] takes. Tokio has 512 by default.
+const DISK_THREADS: usize = 128;
 
 /// The place where blocking work runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -156,6 +160,36 @@ impl Tasks {
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Error> {
         self.begin_blocking(work).await
+    }
+
+    /// Like [`blocking`](Self::blocking), for work that may hang with a disk in any number of trees at once.
+    ///
+    /// The runtime has a limited number of blocking threads, which scans and other requests need too. Such work takes only
+    /// some of them, and beyond that gets a thread of its own.
+    pub(crate) async fn blocking_on_disk(
+        &self,
+        work: impl Fn() + Send + Sync + 'static,
+    ) -> Result<(), Error> {
+        static SHARE: Semaphore = Semaphore::const_new(DISK_THREADS);
+        if let Ok(permit) = SHARE.try_acquire() {
+            let counted = move || {
+                let _permit = permit;
+                work();
+            };
+            return self.blocking(counted).await;
+        }
+        let (work, runtime, (ended, end)) = (Arc::new(work), Handle::current(), oneshot::channel());
+        let own = work.clone();
+        let spawned = std::thread::Builder::new().name("tidewire-disk".to_owned()).spawn(move || {
+            let _within = runtime.enter();
+            own();
+            let _gone = ended.send(());
+        });
+        match spawned {
+            Ok(_) => end.await.map_err(|_| Error::new(ErrorKind::Unavailable, "blocking work panicked")),
+            // The system allows no more threads, so the work waits for one of the runtime's.
+            Err(_) => self.blocking(move || work()).await,
+        }
     }
 
     /// Starts blocking work without waiting for it. Under [`Threads::Inline`], the work finishes before this returns.

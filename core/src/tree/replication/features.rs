@@ -181,7 +181,9 @@ impl Upgrades<'_> {
     /// Gains a feature for a local write.
     pub(crate) async fn enable_feature(self, feature: Feature) -> Result<(), Error> {
         self.tree.check_writable()?;
-        self.adopt_feature(feature).await
+        let deadline = self.tree.0.limits.commit_deadline();
+        let adopted = tokio::time::timeout(deadline, self.adopt_feature(feature)).await;
+        adopted.unwrap_or_else(|_| Err(Error::unresponsive_metadata(deadline)))
     }
 
     /// Gains a feature even if the tree takes no local writes, because another site already uses it.

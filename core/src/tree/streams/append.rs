@@ -312,7 +312,7 @@ impl Stream {
                 }
                 _ if !may_begin => return Ok(Prepared::Begins),
                 last => Place::Begins(
-                    self.tree.0.streams.new_epoch(&self.tree.0.clock).await?,
+                    self.tree.0.streams.new_epoch(&self.tree.0.clock, &self.tree.0.limits).await?,
                     last.map(|now| now.epoch),
                 ),
             };

@@ -26,6 +26,7 @@ use crate::contract::stream_keys::is_stream_key;
 use crate::error::Error;
 use crate::id::{ClusterId, Hlc, OriginTag, SeedNumber};
 use crate::latest::Latest;
+use crate::limits::Limits;
 use crate::limits::StreamRule;
 use crate::record::{Group, Kind};
 use crate::tree::formats::consumer_keys::path_of_checkpoint;
@@ -374,8 +375,12 @@ impl Streams {
     }
 
     /// Returns an unused epoch that is newer than every epoch that this site has seen.
-    pub(in crate::tree) async fn new_epoch(&self, clock: &HybridClock) -> Result<StreamEpoch, Error> {
-        clock.ready_to_write().await?;
+    pub(in crate::tree) async fn new_epoch(
+        &self,
+        clock: &HybridClock,
+        limits: &Limits,
+    ) -> Result<StreamEpoch, Error> {
+        clock.ready_to_write(limits).await?;
         Ok(StreamEpoch::new(clock.tick()?, self.origin))
     }
 

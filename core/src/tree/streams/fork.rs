@@ -165,7 +165,7 @@ impl Stream {
         let leaving = self.leaving(&chain, &state, fork)?;
         let shared = self.within_limit(self.shared(&chain, first, leaving.last))?;
         check_items(target.path(), &options, leaving.rest.iter().chain(&fork.items).map(|item| &item[..]))?;
-        let epoch = self.tree.0.streams.new_epoch(&self.tree.0.clock).await?;
+        let epoch = self.tree.0.streams.new_epoch(&self.tree.0.clock, &self.tree.0.limits).await?;
         let (inherited, writes) = if chain.inheritance.as_ref().is_some_and(|it| it.is_after_failover) {
             // A former home of this stream does not know of the fork, so it may remove the shared items.
             (self.writes_up_to(&chain, leaving.last), Vec::new())

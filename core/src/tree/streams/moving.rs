@@ -63,7 +63,7 @@ impl Stream {
             if chain.is_collected {
                 return self.move_copy(home).await;
             }
-            let epoch = self.tree.0.streams.new_epoch(&self.tree.0.clock).await?;
+            let epoch = self.tree.0.streams.new_epoch(&self.tree.0.clock, &self.tree.0.limits).await?;
             let state_of = |epoch| keys::of_part(self.path(), epoch, Part::State);
             let (old, new) = (state_of(now.epoch), state_of(epoch));
             let record_key = keys::of_part(self.path(), epoch, Part::Record);

@@ -69,7 +69,7 @@ impl Writer {
         let (shared, may_lead) = (self.shared(), job.may_lead);
         let (queued, waiter) = Queued::new(Write::Job(job));
         let mut queued = Some(queued);
-        let accepted = match shared.clock.ready_to_write().await {
+        let accepted = match shared.clock.ready_to_write(&shared.limits).await {
             Ok(_) => shared.with_room(|| shared.queue(&mut queued)).await,
             Err(error) => Err(error),
         };

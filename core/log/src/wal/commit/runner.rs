@@ -85,7 +85,7 @@ impl CommitRunner {
         let (tasks, crew, stop) = (self.tasks.clone(), self.crew.clone(), self.tasks.stop_token());
         self.tasks.spawn("commit", async move {
             let serving = crew.clone();
-            let work = tasks.blocking(move || serving.serve());
+            let work = tasks.blocking_on_disk(move || serving.serve());
             tokio::pin!(work);
             let ended = tokio::select! {
                 biased;

@@ -197,7 +197,7 @@ impl Writer {
         let bytes: usize = mutations.iter().map(Mutation::record_bytes).sum();
         let mut tries = CLOCK_TRIES;
         loop {
-            let mut wall = Some(self.0.clock.ready_to_write().await?);
+            let mut wall = Some(self.0.clock.ready_to_write(&self.0.limits).await?);
             // After a wait for room the wall clock is read again.
             match self.0.with_room(|| self.0.place(mutations, bytes, wall.take(), guard)).await {
                 Ok(None) => return Ok(None),
@@ -225,7 +225,7 @@ impl Writer {
     pub async fn append_if(&self, write: &Conditional) -> Result<Hlc, Error> {
         let mut tries = CLOCK_TRIES;
         loop {
-            self.0.clock.ready_to_write().await?;
+            self.0.clock.ready_to_write(&self.0.limits).await?;
             let (queued, waiter) = Queued::new(Write::Conditional(write.clone()));
             let mut queued = Some(queued);
             let accepted = self.0.with_room(|| self.0.queue(&mut queued)).await;

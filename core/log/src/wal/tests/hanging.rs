@@ -116,3 +116,27 @@ async fn f26_a_disk_that_hangs_fails_writes_at_the_deadline_in_every_tree_and_th
     }
     tasks.abort_and_join().await;
 }
+
+#[test]
+fn more_hanging_logs_than_the_runtime_has_threads_fail_their_writes_and_leave_threads_for_reads() {
+    let mut runtime = tokio::runtime::Builder::new_multi_thread();
+    let runtime =
+        runtime.worker_threads(2).max_blocking_threads(140).enable_time().build().expect("a runtime");
+    runtime.block_on(async {
+        let (memory, faults, tasks) = (MemDisk::new(), DiskFaults::from_seed(1), Tasks::new(Threads::Spawn));
+        let (runner, metrics) = (CommitRunner::new(tasks.clone()), Metrics::default());
+        let (limits, mut writers) = (Limits { commit_deadline: DEADLINE, ..Limits::default() }, Vec::new());
+        for number in 0..150 {
+            let log = log_on(&memory, &faults, &number.to_string(), &tasks);
+            writers.push(writer_over(log, limits.clone(), runner.clone(), &tasks, &metrics).await.0);
+        }
+        let healing = HealOnDrop(faults.clone());
+        faults.hang();
+        let puts = writers.iter().map(|writer| put(writer, "hangs".to_owned()));
+        assert!(futures::future::join_all(puts).await.iter().all(Result::is_err));
+        let read = timeout(Duration::from_secs(20), tasks.blocking(|| ())).await;
+        read.expect("a thread is left").expect("it ran");
+        drop(healing);
+        tasks.abort_and_join().await;
+    });
+}

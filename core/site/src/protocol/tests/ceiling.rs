@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use tidewire_core::clock::{HybridClock, WallClock};
 use tidewire_core::id::Hlc;
+use tidewire_core::limits::Limits;
 use tokio::time::{Instant, sleep};
 
 use super::rig::{LEASE, TestSite, ms};
@@ -132,7 +133,7 @@ async fn a_wall_clock_that_jumps_ahead_does_not_reach_the_descriptor() {
     node.clock.shift_wall(10 * YEAR_MILLIS);
     for _ in 0..30 {
         sleep(ms(1_000)).await;
-        assert!(clock.ready_to_write().await.is_err());
+        assert!(clock.ready_to_write(&Limits::default()).await.is_err());
     }
     owner.release(None).await.unwrap();
     assert!(Hlc::new(site.descriptor(0).ceiling).millis() < before + 45_000);

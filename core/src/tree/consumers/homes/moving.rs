@@ -97,7 +97,7 @@ impl Consumer {
     async fn begin_epoch(&self, record: ConsumerRecord, bytes: Bytes) -> Result<bool, Error> {
         let (clock, own) = (&self.tree.0.clock, self.tree.identity().cluster.to_string());
         self.tree.check_writable()?;
-        let epoch = self.tree.0.streams.new_epoch(&self.tree.0.clock).await?;
+        let epoch = self.tree.0.streams.new_epoch(&self.tree.0.clock, &self.tree.0.limits).await?;
         let heir = self.in_epoch(Some(epoch));
         let mut copy: Vec<_> = self.interrupted_copies(epoch).map(|delete| (delete, None)).collect();
         for row in self.rows(self.keys.checkpoint("").into()) {

@@ -65,8 +65,8 @@ async fn an_interrupted_takeover_leaves_no_keys_and_neither_does_a_removal() {
     let consumer = created(&tree, Source::stream("s")).await;
     drain(&consumer).await;
     lose_home(&consumer).await;
-    let interrupted =
-        consumer.in_epoch(Some(tree.0.streams.new_epoch(&tree.0.clock).await.expect("an epoch")));
+    let interrupted = consumer
+        .in_epoch(Some(tree.0.streams.new_epoch(&tree.0.clock, &tree.0.limits).await.expect("an epoch")));
     let copied = Mutation::set(interrupted.keys.checkpoint("s"), "\x01");
     assert!(consumer.mutate_if(Vec::new(), vec![copied]).await.expect("written"));
     consumer.take_over().await.expect("taken over");

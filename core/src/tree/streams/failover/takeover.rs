@@ -112,7 +112,7 @@ impl Stream {
         let (path, state) = (self.path(), self.stored_state(now)?);
         // A key stream stores no items, so none can be rolled back.
         let last = if now.options.keys.is_some() { 0 } else { self.last_without_a_gap(now, &state) };
-        let epoch = self.tree.0.streams.new_epoch(&self.tree.0.clock).await?;
+        let epoch = self.tree.0.streams.new_epoch(&self.tree.0.clock, &self.tree.0.limits).await?;
         let failover = Failover {
             rank: chain.failover.map(|earlier| earlier.rank).unwrap_or_default().after_failover(epoch),
             beginning,

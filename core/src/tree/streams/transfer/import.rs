@@ -192,7 +192,7 @@ impl Stream {
         }
         let mut can_end = false;
         if let Some(last) = image.last() {
-            tree.clock.ready_to_write().await?;
+            tree.clock.ready_to_write(&tree.limits).await?;
             let epoch = StreamEpoch::new(tree.clock.tick()?, tree.identity.origin());
             if let Some(newest) = image.records.keys().next_back().filter(|newest| **newest >= epoch) {
                 return Err(self.ahead_of_the_clock(newest.begun.millis() - epoch.begun.millis()));
