@@ -184,6 +184,61 @@ fn a_disk_that_another_program_has_filled_recovers_with_any_number_of_snapshots(
     }
 }
 
+/// That is the case on ext4 after root has used its reserved blocks, and beside a program that keeps writing.
+#[test]
+fn a_log_is_trimmed_although_the_first_bytes_that_the_site_frees_are_lost() {
+    virtual_time(async {
+        let mut world = partitioned(&without_snapshots()).await;
+        for number in 0..150 {
+            assert!(overwrite(&world, 0, number).await);
+            if [100, 120].contains(&number) {
+                world.tree(0).snapshot().await.expect("written");
+            }
+        }
+        let disk = world.sites[0].disk();
+        disk.set_quota(disk.used() - 40_000);
+        sleep(10 * SECOND).await;
+        assert!(!overwrite(&world, 0, 0).await);
+        demand_recovery(&mut world).await;
+    });
+}
+
+#[test]
+fn the_reserve_is_kept_from_another_program_until_a_log_can_be_trimmed() {
+    virtual_time(async {
+        let mut world = partitioned(&without_snapshots()).await;
+        for number in 0..150 {
+            assert!(overwrite(&world, 0, number).await);
+        }
+        for _ in 0..3 {
+            fill_with_other_file(world.sites[0].disk());
+            sleep(10 * SECOND).await;
+        }
+        demand_recovery(&mut world).await;
+    });
+}
+
+#[test]
+fn a_site_that_reaches_a_quota_names_the_holder_and_recovers() {
+    for is_raised in [false, true] {
+        virtual_time(async {
+            let mut world = partitioned(&without_snapshots()).await;
+            world.sites[0].disk().overstate_free_space(1 << 30);
+            for _ in 0..3 {
+                fill_log(&world, 0).await;
+                sleep(10 * SECOND).await;
+            }
+            world.cluster(0).demand_problem(LOG_FAILING, &["of tree t is kept for peer b"]);
+            if is_raised {
+                world.sites[0].disk().set_quota(2 * DISK_BYTES);
+                sleep(10 * SECOND).await;
+                assert!(overwrite(&world, 0, 0).await);
+            }
+            demand_recovery(&mut world).await;
+        });
+    }
+}
+
 /// Earlier releases kept no reserve file.
 #[test]
 fn a_disk_without_a_free_byte_or_a_reserve_file_recovers() {
@@ -409,6 +464,7 @@ fn trees_that_share_a_full_disk_take_turns_with_the_reserve() {
             written += 1;
         }
         assert!(written > 60 && world.sites[0].disk().used() < DISK_BYTES - 20_000, "{written} batches");
+        cluster.demand_problem(LOG_FAILING, &["of the logs of 3 trees is kept for peer b"]);
         world.heal().await;
         sleep(60 * SECOND).await;
         write(0).await.expect("writes resume");

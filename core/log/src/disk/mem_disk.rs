@@ -59,6 +59,11 @@ impl MemDisk {
         self.0.vitals.quota.store(bytes, Ordering::SeqCst);
     }
 
+    /// Reports this much more free space than the quota leaves, until the next crash, as a real file system does.
+    pub fn overstate_free_space(&self, bytes: u64) {
+        self.0.vitals.forbidden.store(bytes, Ordering::SeqCst);
+    }
+
     /// Returns the total size of all files in bytes.
     pub fn used(&self) -> u64 {
         self.0.vitals.used.load(Ordering::SeqCst)
@@ -137,7 +142,12 @@ impl MemDisk {
     }
 
     fn vitals(quota: u64) -> MemVitals {
-        MemVitals { dead: AtomicBool::new(false), quota: AtomicU64::new(quota), used: AtomicU64::new(0) }
+        MemVitals {
+            dead: AtomicBool::new(false),
+            quota: AtomicU64::new(quota),
+            used: AtomicU64::new(0),
+            forbidden: AtomicU64::new(0),
+        }
     }
 
     fn with<T>(
@@ -274,7 +284,7 @@ impl Disk for MemDisk {
     fn available(&self, dir: &Path) -> io::Result<Option<u64>> {
         self.with("query the free space of", dir, |_| {
             let bounded = self.0.vitals.quota.load(Ordering::SeqCst) != u64::MAX;
-            Ok(bounded.then(|| self.0.vitals.free()))
+            Ok(bounded.then(|| self.0.vitals.free() + self.0.vitals.forbidden.load(Ordering::SeqCst)))
         })
     }
 }

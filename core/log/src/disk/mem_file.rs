@@ -17,6 +17,8 @@ pub(super) struct MemVitals {
     pub(super) dead: AtomicBool,
     pub(super) quota: AtomicU64,
     pub(super) used: AtomicU64,
+    /// Space that is reported as free, although it is beyond the quota.
+    pub(super) forbidden: AtomicU64,
 }
 
 impl MemVitals {

@@ -11,6 +11,9 @@
 //!
 //! Peers get more room than clients because of partitions. Two sites may both have filled up with writes for each other,
 //! and each can trim a segment only after the other has accepted it. The eighth is room for that segment.
+//!
+//! Under a quota, the system reports free space that the site may not use. After the disk has refused a write, the site
+//! therefore finds out how much it can still write, and that amount counts.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
@@ -81,6 +84,10 @@ pub struct DiskSpace {
     /// The bytes of the snapshots that are being written. They count as free, because the reserve is there for them.
     unfinished: AtomicU64,
     unmeasured: AtomicU64,
+    /// The bytes that the disk still accepted after it had refused a write, or `UNKNOWN`.
+    writable: AtomicU64,
+    has_refused: AtomicBool,
+    has_refused_metadata: AtomicBool,
     tightened: Notify,
 }
 
@@ -98,6 +105,9 @@ impl Default for DiskSpace {
             largest_snapshot: 0.into(),
             unfinished: 0.into(),
             unmeasured: 0.into(),
+            writable: UNKNOWN.into(),
+            has_refused: false.into(),
+            has_refused_metadata: false.into(),
             tightened: Notify::new(),
         }
     }
@@ -148,7 +158,36 @@ impl DiskSpace {
         self.unmeasured.store(0, Relaxed);
         // Read first, so that a step of a snapshot is never counted as free twice.
         let unfinished = self.unfinished.load(Relaxed);
-        watch.probe.as_ref().and_then(|probe| probe()).map_or(UNKNOWN, |free| free.saturating_add(unfinished))
+        let reported = watch.probe.as_ref().and_then(|probe| probe());
+        reported.map_or(UNKNOWN, |free| free.min(self.writable.load(Relaxed)).saturating_add(unfinished))
+    }
+
+    /// Notes that the disk has refused a write for lack of space.
+    pub fn note_refusal(&self) {
+        self.has_refused.store(true, Relaxed);
+        if self.free().is_some() {
+            self.tightened.notify_one();
+        }
+    }
+
+    /// Like [`note_refusal`](Self::note_refusal), for a write to the metadata.
+    pub(crate) fn note_refused_metadata(&self) {
+        self.has_refused_metadata.store(true, Relaxed);
+        self.note_refusal();
+    }
+
+    /// Returns whether the disk has refused a write to the metadata since the last call.
+    pub fn take_refused_metadata(&self) -> bool {
+        self.has_refused_metadata.swap(false, Relaxed)
+    }
+
+    /// Finds out how much the disk really accepts, if it has refused a write or still accepted little the last time.
+    /// `try_writing` returns how many of that many bytes it could write, or `None` for all. Blocks.
+    pub fn verify(&self, try_writing: impl FnOnce(u64) -> Option<u64>) {
+        if self.has_refused.swap(false, Relaxed) || self.writable.load(Relaxed) != UNKNOWN {
+            let written = try_writing(4 * self.unit.load(Relaxed));
+            self.writable.store(written.unwrap_or(UNKNOWN), Relaxed);
+        }
     }
 
     fn reserve(&self, watch: &Watch) -> u64 {

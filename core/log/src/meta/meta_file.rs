@@ -1,21 +1,24 @@
 //! [`MetaFile`], which notices when the open metadata file is no longer the one at its path.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 
 use crate::disk::{Disk, DiskFile, OpenMode, RealDisk};
+use crate::limits::DiskSpace;
 
 /// The path of a metadata store, and the file that the store has open.
 pub(super) struct MetaFile {
     path: PathBuf,
     opened: Mutex<Option<Arc<dyn DiskFile>>>,
+    /// The account of the file's disk, which learns of writes that fail for lack of space.
+    pub(super) space: OnceLock<Arc<DiskSpace>>,
 }
 
 impl MetaFile {
     pub(super) fn new(path: &Path) -> Self {
-        Self { path: path.to_owned(), opened: Mutex::default() }
+        Self { path: path.to_owned(), opened: Mutex::default(), space: OnceLock::new() }
     }
 
     /// Runs `open`, which may replace the file, and remembers the file that is at the path afterwards.

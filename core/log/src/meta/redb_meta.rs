@@ -14,6 +14,7 @@ use super::contract::{MetaChange, MetaStore};
 use super::meta_file::MetaFile;
 use super::redb_worker::{Opener, RedbWorker, Request, open_file, reopen_file};
 use crate::error::{MetaError, MetaErrorKind};
+use crate::limits::DiskSpace;
 use crate::tasks::panic_text;
 
 /// Most requests that wait for the thread; at the bound callers wait. Each is a few hundred bytes.
@@ -52,6 +53,12 @@ impl RedbMeta {
     /// case. Blocks.
     pub fn lost_file(&self) -> Option<&Path> {
         self.file.lost()
+    }
+
+    /// Sets the account of the file's disk, which then learns of transactions that fail for lack of space.
+    #[doc(hidden)]
+    pub fn report_to(&self, space: &Arc<DiskSpace>) {
+        self.file.space.get_or_init(|| space.clone());
     }
 
     /// Starts a store over a database that is not in a file.

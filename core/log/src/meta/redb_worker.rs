@@ -14,7 +14,7 @@ use tokio::sync::{mpsc, oneshot};
 use super::contract::MetaChange;
 use super::meta_file::MetaFile;
 use crate::disk::{Disk, OpenMode, RealDisk};
-use crate::error::{MetaError, MetaErrorKind};
+use crate::error::{MetaError, MetaErrorKind, io_causes, is_out_of_space};
 
 const ENTRIES: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("entries");
 /// Memory for pages of the file; all of it fits a few times over.
@@ -98,6 +98,9 @@ impl RedbWorker {
                 }
             }
             Err(error) => {
+                if let Some(space) = self.file.space.get().filter(|_| lacks_space(&error)) {
+                    space.note_refused_metadata();
+                }
                 for answer in answers {
                     let _ = answer.send(Err(error.clone()));
                 }
@@ -149,13 +152,18 @@ pub(super) fn reopen_file(path: &Path) -> Result<Database, MetaError> {
     let entries = list(&open_existing(path)?, "").map_err(|error| failed("cannot read metadata", error))?;
     if let Err(error) = write_whole(path, &entries) {
         let _ = RealDisk.remove(&incomplete_path(path));
-        if !lacks_room_for_a_copy(path).map_err(disk_failed)? {
+        if !lacks_space(&error) && !lacks_room_for_a_copy(path).map_err(disk_failed)? {
             return Err(error);
         }
         write_in_place(path).map_err(disk_failed)?;
     }
     tracing::warn!(path = %path.display(), entries = entries.len(), "the metadata file was rewritten after a failure");
     open_existing(path)
+}
+
+/// Under a quota, only the error tells that space is short.
+fn lacks_space(error: &MetaError) -> bool {
+    io_causes(error).any(is_out_of_space)
 }
 
 fn lacks_room_for_a_copy(path: &Path) -> std::io::Result<bool> {
@@ -307,5 +315,9 @@ fn failed(context: impl Into<String>, error: impl Into<redb::Error>) -> MetaErro
         redb::Error::Io(io) if io.kind() == ErrorKind::InvalidData => MetaErrorKind::Corrupt,
         _ => MetaErrorKind::Io,
     };
-    MetaError::new(kind, context).with_source(error)
+    match error {
+        // redb does not give this as the source of its error.
+        redb::Error::Io(cause) => MetaError::new(kind, context).with_source(cause),
+        other => MetaError::new(kind, context).with_source(other),
+    }
 }

@@ -1,7 +1,8 @@
-//! [`ReserveFile`]: a file that a site removes when another program has filled its disk.
+//! [`ReserveFile`]: a file that a site removes when its disk is full and it has a use for the space.
 //!
 //! Refusing writes keeps the site's own log from taking the last byte, but not other programs. Without any free space,
 //! the site could store neither the positions of its readers nor a new start of its log, and so could never trim it.
+//! The file stays until then, because the program that has filled the disk would take that space too.
 //!
 //! A site that lacks the file, such as one that an earlier release has filled, takes that space from its logs when it starts.
 
@@ -17,6 +18,8 @@ use tidewire_core::wal::file::LogFiles;
 
 /// The name of the file in the data directory.
 pub(super) const RESERVE_FILE: &str = "RESERVE";
+/// The file that exists while the site tries how much it can write.
+const TRIAL_FILE: &str = "RESERVE.tmp";
 
 /// The reserve file of one data directory. All methods block.
 pub(super) struct ReserveFile {
@@ -45,7 +48,7 @@ impl ReserveFile {
     }
 
     /// Removes the file if `free` is less than half of its size, and returns whether it did.
-    fn release_if_needed(&self, free: Option<u64>) -> bool {
+    pub(super) fn release_if_needed(&self, free: Option<u64>) -> bool {
         if free.is_none_or(|free| free >= self.bytes / 2) {
             return false;
         }
@@ -58,14 +61,34 @@ impl ReserveFile {
         is_removed
     }
 
-    /// Removes or creates the file, as the free space calls for. Returns whether that has freed space.
-    pub(super) fn tend(&self, space: &DiskSpace) -> bool {
+    /// Creates the file if it is missing and the disk has room for it.
+    pub(super) fn restore(&self, space: &DiskSpace) {
         let has_room = space.free().is_some_and(|free| free >= space.reserved() + 2 * self.bytes);
         if has_room && !self.is_complete.load(Ordering::Relaxed) {
             // After a failure, the next round tries again. A disk that fails is reported by the logs.
             self.is_complete.store(self.create().is_ok(), Ordering::Relaxed);
         }
-        self.release_if_needed(space.free())
+    }
+
+    /// Returns how many of `wanted` bytes a new file can take, or `None` if it is all of them.
+    pub(super) fn try_writing(&self, wanted: u64) -> Option<u64> {
+        // Filling the disk for a moment is only worth it if the system may be wrong.
+        if self.disk.available(&self.root).ok()?? < wanted {
+            return None;
+        }
+        let (path, piece, mut written) = (self.root.join(TRIAL_FILE), noise(self.bytes / 16), 0);
+        let _left_by_a_crash = self.disk.remove(&path);
+        let outcome = self.disk.open(&path, OpenMode::CreateNew).and_then(|file| {
+            while written < wanted {
+                file.write_all_at(&mut [IoSlice::new(&piece)], written)?;
+                written += piece.len() as u64;
+            }
+            // A network file system may refuse only now.
+            file.sync_data().inspect_err(|_| written = 0)
+        });
+        let _ = self.disk.remove(&path);
+        matches!(outcome.err()?.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+            .then_some(written)
     }
 
     fn create(&self) -> io::Result<()> {
@@ -75,12 +98,14 @@ impl ReserveFile {
         if file.len()? >= self.bytes {
             return Ok(());
         }
-        // Zeros would take no space on a file system that compresses.
-        let random = Random::from_seed(self.bytes);
-        let noise: Vec<u8> =
-            (0..self.bytes.div_ceil(8)).flat_map(|_| random.next_u64().to_le_bytes()).collect();
-        file.write_all_at(&mut [IoSlice::new(&noise)], 0)?;
+        file.write_all_at(&mut [IoSlice::new(&noise(self.bytes))], 0)?;
         file.sync_data()?;
         self.disk.sync_dir(&self.root)
     }
+}
+
+/// Zeros would take no space on a file system that compresses.
+fn noise(bytes: u64) -> Vec<u8> {
+    let random = Random::from_seed(bytes);
+    (0..bytes.div_ceil(8)).flat_map(|_| random.next_u64().to_le_bytes()).collect()
 }

@@ -15,7 +15,7 @@ use super::round::Round;
 use super::ticket::Unanswered;
 use super::writer::{WriterShared, WriterStart};
 use crate::causal::VersionVector;
-use crate::error::{Error, ErrorKind, StorageError};
+use crate::error::{Error, ErrorKind, StorageError, StorageErrorKind};
 use crate::id::{GroupSequence, Hlc, Lsn, Offset, OriginTag, PartitionId};
 use crate::limits::{Limits, MAX_GROUP_FRAMES};
 use crate::record::{Group, RecordView};
@@ -295,6 +295,9 @@ impl WriterState {
             %error,
             "cannot make a group durable; its writes and all later pending writes fail"
         );
+        if error.kind() == StorageErrorKind::Full {
+            shared.limits.disk.note_refusal();
+        }
         let cause = FailureCause::storage(error);
         self.streak = Some(FailureStreak::extend(self.streak.take(), cause.undone.clone()));
         self.failure = Some(LogFailure::new(cause));

@@ -1,7 +1,7 @@
 //! The file-based log: a sequence of segment files, and a manifest with the log's identity.
 //!
 //! - `<dir>/MANIFEST` holds the incarnation, the names, the number of partitions and the known origins.
-//! - `<dir>/TRIM` records where a trimmed log starts.
+//! - `<dir>/TRIM` records where a trimmed log starts, and `<dir>/TRIM.tmp` holds the space for its next version.
 //! - `<dir>/<sequence, 20 digits>.seg` files hold the groups.
 //! - `<dir>/*.spare` files are trimmed segments that are kept for reuse.
 //!

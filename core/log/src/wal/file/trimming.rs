@@ -7,6 +7,7 @@ use super::storage::{FileStorage, failed};
 use crate::disk::Removed;
 use crate::error::StorageError;
 use crate::id::{Hlc, Lsn};
+use crate::limits::DiskSpace;
 use crate::wal::provider::storage::Bounds;
 
 impl FileStorage {
@@ -50,6 +51,23 @@ impl FileStorage {
     /// # Errors
     /// Fails if the new start cannot be made durable.
     pub fn trim_blocking(&self, before: Lsn) -> Result<(), StorageError> {
+        let trimmed = self.trim_alone(before);
+        self.prepare_next_trim();
+        trimmed
+    }
+
+    /// Takes the space that the next trim needs, if the log has a segment to trim and its disk can fill up.
+    pub(super) fn prepare_next_trim(&self) {
+        // A trim that is in progress does this afterwards.
+        let Some(_alone) = self.trimming.try_lock() else { return };
+        if self.limits.disk.free().is_some() && self.segments.read().list.len() > 1 {
+            // Without it, a trim needs free space. The next segment or trim tries again.
+            let _ =
+                TrimPoint::prepare(self.disk.as_ref(), &self.dir, DiskSpace::room_for_a_trim(&self.limits));
+        }
+    }
+
+    fn trim_alone(&self, before: Lsn) -> Result<(), StorageError> {
         let _alone = self.trimming.lock();
         let largest = self.largest_spare(&self.segments.read());
         let gone = self.forget(before).inspect_err(|_| {

@@ -226,6 +226,7 @@ impl FileStorage {
         if let Some(full) = full {
             self.add_segment(epoch)?;
             self.seal(full);
+            self.prepare_next_trim();
         }
         let mut segments = self.segments.write();
         if segments.epoch != epoch {

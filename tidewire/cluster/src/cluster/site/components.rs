@@ -71,6 +71,9 @@ pub(super) async fn open_directory(
     };
     tasks.blocking(make_room).await?;
     let meta = Meta::open(given_meta, tasks, directory.root.join("meta.redb")).await?;
+    if let Meta::Own(store) = &meta {
+        store.report_to(&limits.disk);
+    }
     directory.pin_cluster(&disk, &meta.store(), &ClusterId::new(&config.cluster.id)?).await?;
     // A node revokes its disk itself, after it has stored its last checkpoint.
     let disk = if config.site.is_some() { disk } else { access.disk.clone() };

@@ -4,18 +4,17 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidewire_core::cursors::{PEER, READER, SINK, SOURCE};
 use tidewire_core::disk::Disk;
 use tidewire_core::error::Error;
-use tidewire_core::gc::{self, Holder, PassOptions};
+use tidewire_core::gc::{self, PassOptions};
 use tidewire_core::limits::{DiskNeeds, DiskSpace, Limits};
 use tidewire_core::logging::{RetryLog, log_at};
-use tidewire_core::tree::{LogView, Tree};
+use tidewire_core::tree::Tree;
 use tokio::time::sleep;
 
 use super::gc::LogRetention;
+use super::log_outlook::{LogOutlook, describe_largest};
 use crate::cluster::reserve_file::ReserveFile;
-use crate::cluster::site_tree::replicated::LogConsumers;
 use crate::metrics::DiskSeries;
 use crate::status::{Facts, HealthProblem, ProblemSubject, causes};
 
@@ -27,45 +26,6 @@ const TIGHT_INTERVAL: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_millis(100);
 /// Space is low if less than a tenth of the disk is left above the reserve, but never with this much.
 const LARGEST_MARGIN: u64 = 1024 * 1024 * 1024;
-
-/// How much of a log could be trimmed now, and who holds the rest.
-struct LogOutlook {
-    log: LogConsumers,
-    holder: Holder,
-    held_bytes: u64,
-    /// The bytes that a pass frees with new snapshots, and those that it frees without.
-    freed_bytes: u64,
-    covered_bytes: u64,
-}
-
-impl LogOutlook {
-    /// Returns the command that releases the log, with the situation that calls for it.
-    fn release(&self) -> Option<String> {
-        let tree = &self.log.tree.identity().tree;
-        let consumer = match &self.holder {
-            Holder::Consumer(consumer) => consumer,
-            Holder::DeadLetters => {
-                return Some(format!("replay or drop those that `tidewire dead-letters list {tree}` shows"));
-            }
-            _ => return None,
-        };
-        if let Some(sink) = consumer.strip_prefix(SINK) {
-            return Some(format!(
-                "let the sink catch up, or give it up with `tidewire sinks remove {sink} --tree {tree}`"
-            ));
-        }
-        if consumer.starts_with(SOURCE) {
-            return Some("let the source catch up, or remove it from the configuration".to_owned());
-        }
-        if let Some(reader) = consumer.strip_prefix(READER) {
-            return Some(format!(
-                "let the reader catch up, or give it up with `tidewire readers remove {reader} --tree {tree}`"
-            ));
-        }
-        let site = consumer.strip_prefix(PEER).or_else(|| consumer.strip_prefix("site "))?;
-        Some(format!("let {site} catch up, or run `tidewire peers retire {site}` if it is lost"))
-    }
-}
 
 fn mebibytes(bytes: u64) -> u64 {
     bytes >> 20
@@ -207,19 +167,31 @@ impl LogRetention {
             let capacity = existing_dir(disk.as_ref(), id, &dirs).and_then(|dir| disk.capacity(dir));
             needs.margin = capacity.map_or(0, |capacity| (capacity / 10).min(LARGEST_MARGIN));
             space.watch(move || disk.available(existing_dir(disk.as_ref(), id, &dirs)?).ok().flatten());
+            reserve_file.iter().for_each(|file| space.verify(|wanted| file.try_writing(wanted)));
             space.update(needs, &limits);
-            if reserve_file.is_some_and(|file| file.tend(&space)) {
-                space.update(needs, &limits);
-            }
+            reserve_file.iter().for_each(|file| file.restore(&space));
         };
         self.context.tasks.blocking(measure).await
+    }
+
+    /// Gives up the reserve file of a full disk once a log can be trimmed, or if the metadata or a log cannot work without it.
+    async fn release_reserve(&self, volume: &Volume, outlooks: &[LogOutlook]) -> Result<(), Error> {
+        let is_needed = volume.space.take_refused_metadata()
+            || outlooks.iter().any(|outlook| outlook.freed_bytes > 0 || outlook.log.tree.failure().is_some());
+        let Some(file) = volume.reserve_file.clone().filter(|_| is_needed) else { return Ok(()) };
+        let free = volume.space.free();
+        if self.context.tasks.blocking(move || file.release_if_needed(free)).await? {
+            self.measure(volume).await?;
+        }
+        Ok(())
     }
 
     /// Collects the logs that can release space. They take turns, because the reserve has room for one snapshot.
     async fn free(&self, volume: &Volume) -> Result<(), Error> {
         self.measure(volume).await?;
-        let (space, mut outcome) = (&volume.space, Ok(()));
-        for LogOutlook { log, freed_bytes, covered_bytes, .. } in self.outlooks(volume) {
+        let (space, outlooks, mut outcome) = (&volume.space, self.outlooks(volume), Ok(()));
+        self.release_reserve(volume, &outlooks).await?;
+        for LogOutlook { log, freed_bytes, covered_bytes, .. } in outlooks {
             // Until writes stop, snapshots have to free about as much as they write.
             let may_snapshot = freed_bytes > covered_bytes
                 && (space.is_full() || freed_bytes >= log.tree.snapshot_needs().0);
@@ -244,17 +216,11 @@ impl LogRetention {
         if !volume.space.is_tight() {
             return Vec::new();
         }
-        let examine = |log: LogConsumers| {
-            let (tree, physical_bytes) = (&log.tree, log.tree.bounds().physical_bytes);
-            let wanted = gc::wanted_retention(tree, log.registry.consumers(), log.bounds.age());
-            let freed = |lsn| physical_bytes.saturating_sub(tree.bounds_after_trim(lsn).physical_bytes);
-            let (freed_bytes, covered_bytes) =
-                (freed(wanted.keep), freed(wanted.keep.min(tree.checkpoint())));
-            let held_bytes = tree.bytes_after(wanted.keep);
-            LogOutlook { holder: wanted.holder, held_bytes, freed_bytes, covered_bytes, log }
-        };
         let local = self.trees_on(volume).filter(|tree| self.has_log_in_files(tree));
-        local.filter_map(|tree| self.trees.consumers_of(tree.identity().tree.as_str())).map(examine).collect()
+        local
+            .filter_map(|tree| self.trees.consumers_of(tree.identity().tree.as_str()))
+            .map(LogOutlook::of)
+            .collect()
     }
 
     /// Returns a problem for each volume on which writes are refused if `is_full` is set, and otherwise for each on which
@@ -278,26 +244,15 @@ impl LogRetention {
         if !is_full && free + freed_soon >= reserved + wanted_room {
             return None;
         }
-        let held_logs = outlooks.iter().filter_map(|outlook| {
-            let holder = if let Holder::Consumer(name) = &outlook.holder { name } else { "dead letters" };
-            Some((outlook.held_bytes, outlook, format!("is kept for {holder}"), outlook.release()?))
-        });
-        let uncollected_logs = uncollected.into_iter().map(|outlook| {
-            let release = format!("run `tidewire gc {}`", outlook.log.tree.identity().tree);
-            (outlook.freed_bytes, outlook, "is kept because gc_interval is 0s".to_owned(), release)
-        });
+        let held_logs = outlooks.iter().filter_map(LogOutlook::held);
+        let kept_logs = held_logs.chain(uncollected.into_iter().map(LogOutlook::uncollected));
         // Nobody should give up a peer for the sake of a few bytes.
         let unit = DiskSpace::unit_of(&self.context.limits);
-        let least = unit.max(reserved / 8);
-        let largest = held_logs.chain(uncollected_logs).filter(|log| log.0 >= least).max_by_key(|log| log.0);
-        let (holder, release) = match largest {
-            Some((bytes, outlook, reason, release)) => {
-                let tree = &outlook.log.tree.identity().tree;
-                (format!("{} MiB of the log of tree {tree} {reason}", mebibytes(bytes)), release)
-            }
-            None if free < 2 * unit => ("nothing holds the log".to_owned(), "remove other files".to_owned()),
-            None => ("nothing holds the log".to_owned(), "remove other files or delete keys".to_owned()),
-        };
+        let (holder, release) = describe_largest(kept_logs, unit.max(reserved / 8)).unwrap_or_else(|| {
+            let release =
+                if free < 2 * unit { "remove other files" } else { "remove other files or delete keys" };
+            ("nothing holds the log".to_owned(), release.to_owned())
+        });
         let disk = match volume.id {
             None => "the disk".to_owned(),
             Some(_) => format!("the disk of {}", self.dirs_on(volume).first()?.display()),

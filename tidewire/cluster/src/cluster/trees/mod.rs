@@ -13,6 +13,7 @@ pub(super) mod interest;
 mod last_batches;
 pub(super) mod lifecycle;
 mod log_limits;
+mod log_outlook;
 pub(crate) mod log_providers;
 mod opening;
 mod other_copies;

@@ -3,19 +3,22 @@
 //! It distinguishes a trimmed log from a damaged one: missing records before it were trimmed, and missing records after
 //! it are lost.
 
+use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 
 use super::segment_header::{SegmentHeader, SegmentNumber};
 use super::small_file::{check_version, seal, unseal};
-use crate::disk::{Disk, read_whole, write_atomically};
+use crate::disk::{Disk, OpenMode, read_whole, write_atomically};
 use crate::error::{StorageError, StorageErrorKind};
 use crate::id::{GroupSequence, Incarnation, Lsn, Offset, OriginTag, PartitionId};
 use crate::record::Fields;
 use crate::small_map::SmallMap;
 use crate::wal::file::index::Extents;
+use crate::wal::file::zeros::write_zeros;
 
 const MAGIC: &[u8; 4] = b"TWT1";
 const NAME: &str = "TRIM";
+const PREPARED: &str = "TRIM.tmp";
 
 /// Where a log begins.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -92,9 +95,28 @@ impl TrimPoint {
         })
     }
 
-    /// Replaces it; durable when it returns.
-    pub(crate) fn store(&self, disk: &dyn Disk, dir: &Path) -> std::io::Result<()> {
-        write_atomically(disk, &Self::path(dir), &self.encode())
+    /// Replaces it; durable when it returns. With a [prepared](Self::prepare) file, that takes no free space.
+    pub(crate) fn store(&self, disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+        let (prepared, bytes) = (dir.join(PREPARED), self.encode());
+        let Ok(file) = disk.open(&prepared, OpenMode::Write) else {
+            return write_atomically(disk, &Self::path(dir), &bytes);
+        };
+        file.write_all_at(&mut [IoSlice::new(&bytes)], 0)?;
+        file.set_len(bytes.len() as u64)?;
+        file.sync_data()?;
+        disk.rename(&prepared, &Self::path(dir))?;
+        disk.sync_dir(dir)
+    }
+
+    /// Takes the space for the next trim point in advance. Must not overlap with [`store`](Self::store).
+    ///
+    /// Space that is freed later may never be available again: another program takes it, or ext4 refills the blocks that
+    /// it reserves for root.
+    pub(crate) fn prepare(disk: &dyn Disk, dir: &Path, bytes: u64) -> io::Result<()> {
+        let path = dir.join(PREPARED);
+        let file =
+            disk.open(&path, if disk.exists(&path)? { OpenMode::Write } else { OpenMode::CreateNew })?;
+        write_zeros(file.as_ref(), file.len()?.min(bytes), bytes)
     }
 
     pub(crate) fn encode(&self) -> Vec<u8> {
