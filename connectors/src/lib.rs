@@ -21,7 +21,10 @@ pub use tidewire_connectors_base::event_sink;
 pub use tidewire_connectors_base::http;
 #[cfg(feature = "jsonl")]
 pub use tidewire_connectors_base::jsonl;
-// Like `accept` and `text_file`, `proxy` is public only so that the `tidewire` crate can use it.
+// Like `accept` and `text_file`, `dial` and `proxy` are public only so that the `tidewire` crate can use them.
+#[cfg(feature = "tls")]
+#[doc(hidden)]
+pub use tidewire_connectors_base::dial;
 #[cfg(feature = "json")]
 pub use tidewire_connectors_base::format;
 #[cfg(feature = "tls")]

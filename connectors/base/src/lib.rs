@@ -6,6 +6,9 @@
 // Public only so that the `tidewire` crate can use it.
 #[doc(hidden)]
 pub mod accept;
+#[cfg(feature = "tls")]
+#[doc(hidden)]
+pub mod dial;
 #[cfg(feature = "json")]
 #[doc(hidden)]
 pub mod event_sink;

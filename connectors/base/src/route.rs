@@ -17,8 +17,8 @@ use hyper::http::request::Builder;
 use hyper_util::rt::TokioIo;
 use tidewire_core::error::LinkError;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
 
+use crate::dial;
 use crate::proxy::Proxy;
 use crate::tls::{TlsClient, explain_failure};
 
@@ -64,7 +64,7 @@ impl Route {
         self.proxy().filter(|_| self.tls.is_none())
     }
 
-    /// Opens a connection. This has no time limit.
+    /// Opens a connection. Only the lookup of the name has a time limit.
     ///
     /// # Errors
     /// Fails if the server or the proxy cannot be reached, the proxy refuses the tunnel, or a handshake fails.
@@ -88,8 +88,7 @@ impl Route {
     async fn connect_first_hop(&self) -> io::Result<Box<dyn RouteStream>> {
         let first_hop =
             self.proxy().map_or((&*self.host, self.port), |proxy| (proxy.host.as_str(), proxy.port));
-        let tcp = TcpStream::connect(first_hop).await?;
-        tcp.set_nodelay(true)?;
+        let tcp = dial::connect(dial::look_up(first_hop.0, first_hop.1).await?).await?;
         let mut stream: Box<dyn RouteStream> = Box::new(tcp);
         if let Some(tls) = &self.proxy_tls {
             let secured = tls.connect(first_hop.0, stream).await.map_err(|error| {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
+use tidewire_connectors_base::dial::look_up;
 use tokio_postgres::Config;
 use tokio_postgres::config::Host;
 
@@ -68,10 +69,8 @@ impl Endpoint {
     /// Returns an endpoint for each address of the host.
     async fn resolve(&self) -> io::Result<Vec<Self>> {
         let (Host::Tcp(name), None) = (&self.host, self.address) else { return Ok(vec![self.clone()]) };
-        let addresses = tokio::net::lookup_host((name.as_str(), self.port)).await?;
-        let found: Vec<_> =
-            addresses.map(|found| Self { address: Some(found.ip()), ..self.clone() }).collect();
-        if found.is_empty() { Err(io::Error::other("the host has no address")) } else { Ok(found) }
+        let addresses = look_up(name, self.port).await?.into_iter();
+        Ok(addresses.map(|found| Self { address: Some(found.ip()), ..self.clone() }).collect())
     }
 }
 

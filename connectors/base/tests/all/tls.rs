@@ -237,13 +237,50 @@ async fn links_leave_a_connection_that_is_old_or_was_made_with_another_certifica
 
     let old = authority.transport("c").renewing_after(Duration::from_millis(10));
     let (third, _) = called(&old, &address, &mut *listener).await;
-    tokio::time::sleep(Duration::from_millis(20)).await;
-    assert!(third.receiver.is_outdated());
+    assert!(becomes_outdated(&third).await);
 
     let age_first = transport().renewing_after(Duration::from_millis(10)).with_tls(credentials, false);
     let (fourth, _) = called(&age_first, &address, &mut *listener).await;
-    tokio::time::sleep(Duration::from_millis(20)).await;
-    assert!(fourth.receiver.is_outdated(), "the order of the two calls does not matter");
+    assert!(becomes_outdated(&fourth).await, "the order of the two calls does not matter");
+}
+
+async fn becomes_outdated(link: &Link) -> bool {
+    let outdated = async {
+        while !link.receiver.is_outdated() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(30), outdated).await.is_ok()
+}
+
+#[tokio::test]
+async fn an_old_connection_is_kept_while_no_new_one_can_be_made() {
+    let _shared = PROCESS.read().await;
+    let authority = Authority::new("ours");
+    let mut listener = authority.transport("b").listen().await.unwrap();
+    let (server, gate) = (listener.address(), tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap());
+    let gate_address = gate.local_addr().unwrap();
+    // The gate passes on one connection, and then refuses all others.
+    let relay = async {
+        let (mut caller, _) = gate.accept().await.unwrap();
+        drop(gate);
+        let mut server = tokio::net::TcpStream::connect(server).await.unwrap();
+        let _ended = tokio::io::copy_bidirectional(&mut caller, &mut server).await;
+    };
+    let check = async {
+        let old = authority.transport("a").renewing_after(Duration::from_secs(2));
+        let mut link = old.dial(&https(&gate_address.to_string())).await.unwrap();
+        link.sender.send(hello()).await.unwrap();
+        let _theirs = listener.accept().await.unwrap();
+        tokio::time::sleep(Duration::from_secs(3)).await;
+        assert!(!link.receiver.is_outdated());
+        let _open_again = tokio::net::TcpListener::bind(gate_address).await.unwrap();
+        assert!(becomes_outdated(&link).await);
+    };
+    tokio::select! {
+        () = relay => panic!("the connection was closed"),
+        () = check => {}
+    }
 }
 
 #[tokio::test]

@@ -1,21 +1,22 @@
 //! [`NodeDialer`]: opens TCP and TLS connections to other nodes.
 
 use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::Uri;
 use socket2::{SockRef, TcpKeepalive};
+use tidewire_connectors::dial;
 use tidewire_connectors::tls::{NodeTlsClient, explain_failure};
 use tidewire_core::id::ClusterId;
 use tidewire_core::tasks::Tasks;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::config::hosts::is_loopback;
 
-/// The time limit for the name lookup, the connection and the handshake together.
+/// The time limit for the connection and the handshake together. The lookup of the name has its own.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Keeps firewalls between the nodes from forgetting idle connections.
 const KEEPALIVE: TcpKeepalive =
@@ -71,7 +72,8 @@ impl NodeDialer {
         address: &NodeAddress,
     ) -> Result<Box<dyn NodeStream>, String> {
         self.check_encryption(address)?;
-        match timeout(CONNECT_TIMEOUT, self.open(cluster, address)).await {
+        let found = dial::look_up(&address.host, address.port).await.map_err(|error| error.to_string())?;
+        match timeout(CONNECT_TIMEOUT, self.open(cluster, address, found)).await {
             Ok(opened) => {
                 opened.map_err(|error| explain_failure(&error, "tls.ca").unwrap_or_else(|| error.to_string()))
             }
@@ -86,10 +88,14 @@ impl NodeDialer {
         Err("that port has no TLS; enable it there, or set listen.insecure_plaintext on this node".to_owned())
     }
 
-    async fn open(&self, cluster: &ClusterId, address: &NodeAddress) -> io::Result<Box<dyn NodeStream>> {
+    async fn open(
+        &self,
+        cluster: &ClusterId,
+        address: &NodeAddress,
+        found: Vec<SocketAddr>,
+    ) -> io::Result<Box<dyn NodeStream>> {
         let host = address.host.as_str();
-        let stream = TcpStream::connect((host, address.port)).await?;
-        stream.set_nodelay(true)?;
+        let stream = dial::connect(found).await?;
         SockRef::from(&stream).set_tcp_keepalive(&KEEPALIVE)?;
         if !address.uses_tls {
             return Ok(Box::new(stream));

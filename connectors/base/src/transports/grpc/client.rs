@@ -20,7 +20,7 @@ use super::config::{
     CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, FRAME_BYTES, HEADER_BYTES, KEEP_ALIVE, STREAM_WINDOW_BYTES,
 };
 use super::connections::Connections;
-use super::dialer::{Dialer, TlsLease, host_and_port};
+use super::dialer::{Dialer, TlsLease, host_and_port, look_up_first_hop};
 use super::error::from_status;
 use super::halves::{Out, Side, link};
 use super::pool::Dialled;
@@ -44,7 +44,18 @@ pub(super) async fn dial(
         Some(proxy) => format!("{url} via {proxy}"),
         None => url.to_owned(),
     };
-    let seat = connections.seat(url, || connect(uri, tls, proxy)).await?;
+    let mut is_new = false;
+    let open = || {
+        is_new = true;
+        connect(uri.clone(), tls, proxy.clone(), lingering)
+    };
+    let seat = connections.seat(url, open).await?;
+    // The lookup has a time limit of its own.
+    if is_new && let Err(cause) = look_up_first_hop(&uri, proxy.as_ref()).await {
+        let error = LinkError::new(LinkErrorKind::Unreachable, format!("{url}: {cause}"));
+        seat.failed(&error);
+        return Err(error);
+    }
     let (out, frames) = Out::new(|message| message);
     let (mut request, mut headers) = (Request::new(frames), HeaderMap::new());
     let incoming = budget.offer(&mut headers);
@@ -57,7 +68,6 @@ pub(super) async fn dial(
         let path = PathAndQuery::from_static(REPLICATE);
         client.streaming(request, path, FrameCodec).await.map_err(|status| from_status(url, &status))
     };
-    // This includes the DNS lookup, which the connect timeout does not cover.
     let answer = timeout(CONNECT_TIMEOUT, answer).await;
     let (metadata, frames, _) = match answer.map_err(|_| no_answer(url)).and_then(|answer| answer) {
         Ok(answer) => answer.into_parts(),
@@ -101,8 +111,9 @@ fn select_proxy(uri: &Uri, setting: Option<&str>) -> Result<Option<Proxy>, LinkE
 }
 
 /// A connection, which is made when its first stream is opened.
-fn connect(uri: Uri, tls: Option<&TlsTerms>, proxy: Option<Proxy>) -> Dialled {
+fn connect(uri: Uri, tls: Option<&TlsTerms>, proxy: Option<Proxy>, tasks: &Tasks) -> Dialled {
     let lease = tls.filter(|_| uri.scheme_str() == Some("https")).map(|terms| Arc::new(TlsLease::new(terms)));
+    lease.iter().for_each(|lease| lease.end_when_replaceable(uri.clone(), proxy.clone(), tasks));
     let endpoint = Endpoint::from(uri)
         .connect_timeout(CONNECT_TIMEOUT)
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
@@ -112,7 +123,7 @@ fn connect(uri: Uri, tls: Option<&TlsTerms>, proxy: Option<Proxy>) -> Dialled {
         .http2_keep_alive_interval(KEEP_ALIVE)
         .keep_alive_timeout(KEEP_ALIVE)
         .keep_alive_while_idle(true);
-    (endpoint.connect_with_connector_lazy(Dialer::new(lease.clone(), proxy)), lease)
+    (endpoint.connect_with_connector_lazy(Dialer { lease: lease.clone(), proxy }), lease)
 }
 
 fn no_answer(url: &str) -> LinkError {

@@ -48,7 +48,7 @@ pub const STRANGER_BYTES: usize =
 pub const KEEP_ALIVE: Duration = Duration::from_secs(10);
 /// The default maximum age of an outgoing TLS connection. Certificates are verified when a new connection is made.
 pub const MAX_CONNECTION_AGE: Duration = Duration::from_hours(1);
-/// The time limit for connecting to a peer and receiving its response.
+/// The time limit for connecting to a peer and receiving its response, after the lookup of its name.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a closing listener waits for its links to close cleanly before it aborts them. An outgoing link that was
 /// closed and dropped also gets this long to send its last frames.

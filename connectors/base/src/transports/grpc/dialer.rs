@@ -1,28 +1,33 @@
 //! [`Dialer`]: opens a connection, directly or through a proxy, and records the server's identity if it uses TLS.
 
 use std::io::ErrorKind;
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use hyper_util::client::legacy::connect::HttpConnector;
+use futures::FutureExt;
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls::pki_types::{ServerName, UnixTime};
 use tidewire_core::error::{LinkError, LinkErrorKind};
 use tidewire_core::random::Random;
+use tidewire_core::tasks::Tasks;
 use tidewire_core::transport::PeerIdentity;
 use tokio::net::TcpStream;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tokio_util::either::Either;
+use tokio_util::sync::CancellationToken;
 use tonic::codegen::http::Uri;
 use tonic::codegen::{BoxFuture, Service, StdError};
 
 use super::accepted_stream::TlsTerms;
 use super::config::CONNECT_TIMEOUT;
 use super::shared_packets::SharedPackets;
+use crate::dial;
 use crate::proxy::Proxy;
 use crate::route::{Route, RouteStream};
 use crate::tls::{Credentials, explain_failure, peer_identity};
@@ -39,6 +44,15 @@ pub(super) struct TlsLease {
     /// With the certificate that was current when it was dialled.
     client: Arc<ClientConfig>,
     until: Instant,
+    /// Set once the connection is too old, and the server accepts another.
+    is_replaceable: Arc<AtomicBool>,
+    ended: CancellationToken,
+}
+
+impl Drop for TlsLease {
+    fn drop(&mut self) {
+        self.ended.cancel();
+    }
 }
 
 impl TlsLease {
@@ -52,7 +66,26 @@ impl TlsLease {
             identity: OnceLock::new(),
             client: terms.credentials.client(),
             until: Instant::now() + terms.max_age - off,
+            is_replaceable: Arc::default(),
+            ended: CancellationToken::new(),
         }
+    }
+
+    /// Ends the lease when it is too old, but not before `uri` accepts connections. A working connection thus outlasts
+    /// a failure of the name servers or of a proxy.
+    pub(super) fn end_when_replaceable(&self, uri: Uri, proxy: Option<Proxy>, tasks: &Tasks) {
+        let (until, is_replaceable) = (self.until, self.is_replaceable.clone());
+        let watch = async move {
+            sleep_until(until).await;
+            while !matches!(timeout(CONNECT_TIMEOUT, connect_raw(&uri, proxy.as_ref())).await, Ok(Ok(_))) {
+                sleep(CONNECT_TIMEOUT).await;
+            }
+            is_replaceable.store(true, Ordering::Relaxed);
+        };
+        tasks.spawn_until_stopped(
+            "connection age",
+            self.ended.clone().run_until_cancelled_owned(watch).map(drop),
+        );
     }
 
     /// The names in the server's certificate.
@@ -63,7 +96,7 @@ impl TlsLease {
     /// Whether the connection must be replaced: it is too old, the local certificate changed, or the server's expired.
     pub(super) fn is_over(&self) -> bool {
         let expired = |identity: &PeerIdentity| identity.expires_ms / 1_000 < UnixTime::now().as_secs();
-        Instant::now() >= self.until
+        self.is_replaceable.load(Ordering::Relaxed)
             || !Arc::ptr_eq(&self.client, &self.credentials.client())
             || self.identity().is_some_and(expired)
     }
@@ -83,35 +116,29 @@ impl TlsLease {
 
 #[derive(Clone)]
 pub(super) struct Dialer {
-    tcp: HttpConnector,
     /// `None` for plain TCP.
-    lease: Option<Arc<TlsLease>>,
-    proxy: Option<Proxy>,
+    pub(super) lease: Option<Arc<TlsLease>>,
+    pub(super) proxy: Option<Proxy>,
 }
 
-impl Dialer {
-    pub(super) fn new(lease: Option<Arc<TlsLease>>, proxy: Option<Proxy>) -> Self {
-        let mut tcp = HttpConnector::new();
-        tcp.enforce_http(false);
-        tcp.set_nodelay(true);
-        // Shared by all addresses of a name.
-        tcp.set_connect_timeout(Some(CONNECT_TIMEOUT));
-        Self { tcp, lease, proxy }
-    }
+/// Looks up the name of the server or of its proxy. A slow answer is kept for the connection that follows.
+pub(super) async fn look_up_first_hop(uri: &Uri, proxy: Option<&Proxy>) -> std::io::Result<Vec<SocketAddr>> {
+    let (host, port) = proxy.map_or(host_and_port(uri), |proxy| (&proxy.host, proxy.port));
+    dial::look_up(host, port).await
+}
 
-    async fn connect_raw(&mut self, uri: Uri) -> Result<RawStream, StdError> {
-        if self.proxy.is_none() {
-            return Ok(Either::Left(self.tcp.call(uri).await?.into_inner()));
+async fn connect_raw(uri: &Uri, proxy: Option<&Proxy>) -> Result<RawStream, StdError> {
+    if proxy.is_none() {
+        return Ok(Either::Left(dial::connect(look_up_first_hop(uri, None).await?).await?));
+    }
+    let (host, port) = host_and_port(uri);
+    match Route::new(host, port, None, proxy.cloned())?.connect_raw().await {
+        Ok(tunnel) => Ok(Either::Right(tunnel)),
+        // Unlike an outage, this does not end by itself.
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => {
+            Err(LinkError::new(LinkErrorKind::Config, error.to_string()).into())
         }
-        let (host, port) = host_and_port(&uri);
-        match Route::new(host, port, None, self.proxy.clone())?.connect_raw().await {
-            Ok(tunnel) => Ok(Either::Right(tunnel)),
-            // Unlike an outage, this does not end by itself.
-            Err(error) if error.kind() == ErrorKind::PermissionDenied => {
-                Err(LinkError::new(LinkErrorKind::Config, error.to_string()).into())
-            }
-            Err(error) => Err(error.into()),
-        }
+        Err(error) => Err(error.into()),
     }
 }
 
@@ -125,15 +152,15 @@ impl Service<Uri> for Dialer {
     type Error = StdError;
     type Future = BoxFuture<Self::Response, StdError>;
 
-    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), StdError>> {
-        self.tcp.poll_ready(context).map_err(Into::into)
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), StdError>> {
+        Poll::Ready(Ok(()))
     }
 
     fn call(&mut self, uri: Uri) -> Self::Future {
-        let mut dialer = self.clone();
+        let dialer = self.clone();
         Box::pin(async move {
             let host = uri.host().unwrap_or_default().to_owned();
-            let raw = dialer.connect_raw(uri).await?;
+            let raw = connect_raw(&uri, dialer.proxy.as_ref()).await?;
             let stream = match &dialer.lease {
                 Some(lease) => Either::Right(lease.secure(raw, &host).await?),
                 None => Either::Left(raw),

@@ -33,7 +33,7 @@ settings! {
         pub ca: Option<PathBuf> = None,
         /// The maximum age of a connection to a peer. It is then replaced, and the certificates are verified again.
         ///
-        /// It is shortened at random by up to 10%. Redis connections keep their links until a certificate expires.
+        /// It is shortened at random by up to 10%, and extended while no new connection can be opened. Redis connections keep their links until a certificate expires.
         #[bounds(between(seconds(10), hours(24)))]
         pub max_connection_age: HumanDuration = hours(1),
     }
