@@ -32,4 +32,4 @@ pub use tidewire_connectors_base::proxy;
 #[cfg(feature = "tls")]
 pub use tidewire_connectors_base::tls;
 pub use tidewire_connectors_base::{InvalidSettings, KeyPrefixes, transports};
-pub use tidewire_connectors_base::{accept, settings, text_file};
+pub use tidewire_connectors_base::{accept, printable, settings, text_file};

@@ -25,6 +25,8 @@ mod key_prefixes;
 mod lineage;
 mod newest_write;
 // Like `accept`, `proxy` and `text_file` are public only for the other crates of Tidewire.
+#[doc(hidden)]
+pub mod printable;
 #[cfg(feature = "tls")]
 #[doc(hidden)]
 pub mod proxy;

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use tidewire_core::error::{Error, ErrorDetail, ErrorKind};
 
-use super::printable::on_one_line;
+use super::on_one_line;
 use crate::config::ConfigError;
 
 /// The error of a command. The exit code is 1 for a negative result, 2 for a usage or configuration error, and 3 if the

@@ -2,6 +2,8 @@
 //!
 //! Keys, values, file names and server messages can contain bytes that a terminal interprets as commands. Such
 //! characters are printed as JSON escapes, such as `\u001b`, so text stays readable and JSON keeps its meaning.
+//!
+//! Every byte of a scan passes through here, so this must stay in a crate that the release profile optimizes.
 
 use std::io::{self, Write};
 
@@ -13,7 +15,12 @@ pub fn on_one_line(text: &str) -> String {
 /// Like [`on_one_line`], for bytes. Invalid UTF-8 is kept, except for bytes that older terminals treat as control
 /// characters.
 pub fn bytes_on_one_line(bytes: &[u8]) -> Vec<u8> {
-    shown(bytes, "")
+    if are_all(bytes, |byte| matches!(byte, b' '..=b'~')) { bytes.to_vec() } else { shown(bytes, "") }
+}
+
+/// Like `Iterator::all`, whose early exit would keep the compiler from checking many bytes at once.
+fn are_all(bytes: &[u8], is_plain: impl Fn(u8) -> bool) -> bool {
+    bytes.iter().fold(true, |all, byte| all & is_plain(*byte))
 }
 
 /// A writer that escapes control characters other than line breaks and tabs. Each write must contain whole characters.
@@ -21,7 +28,7 @@ pub struct Printable<'a>(pub &'a mut dyn Write);
 
 impl Write for Printable<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if bytes.iter().all(|byte| matches!(byte, b'\n' | b'\t' | b' '..=b'~')) {
+        if are_all(bytes, |byte| matches!(byte, b'\n' | b'\t' | b' '..=b'~')) {
             self.0.write_all(bytes)?;
         } else {
             self.0.write_all(&shown(bytes, "\n\t"))?;
@@ -88,6 +95,7 @@ mod tests {
         assert_eq!(bytes_on_one_line(b"\xff\x9b2J\xc3"), b"\xff\\x9b2J\xc3");
     }
 
+    #[cfg(feature = "json")]
     #[test]
     fn json_stays_the_same_json() {
         let value = serde_json::json!({"key": "a\u{9b}\u{7f}\u{1b}\n\u{202e}ä"});
