@@ -10,15 +10,49 @@ use std::path::Path;
 use encoding_rs::{Encoding, UTF_8};
 
 const UTF8_MARK: &[u8] = b"\xEF\xBB\xBF";
-/// The maximum size of a file. A configuration with 10,000 trees needs a few MiB, and a bundle of all public CAs less than one.
+/// The maximum size of a file. A bundle of all public CAs needs less than one MiB.
 const MAX_FILE_BYTES: u64 = 64 * 1024 * 1024;
+/// The maximum size of a TOML file, which takes about 100 times that to parse. A hub with 4,096 shops needs about half.
+const MAX_TOML_BYTES: u64 = 4 * 1024 * 1024;
+/// The maximum number of characters in it that can start a table, which takes kilobytes however short it is.
+const MAX_TOML_TABLES: usize = 100_000;
 
 /// Reads a file as text.
 ///
 /// # Errors
 /// Fails like [`read_bytes`], or if the file is neither UTF-8 nor UTF-16 with a byte order mark.
 pub fn read(path: &Path) -> io::Result<String> {
-    String::from_utf8(read_bytes(path)?).map_err(|_| {
+    to_string(read_bytes(path)?)
+}
+
+/// Like [`read`], for a file that is then parsed as TOML.
+///
+/// # Errors
+/// Also fails like [`check_toml_size`].
+pub fn read_toml(path: &Path) -> io::Result<String> {
+    // UTF-16 takes twice the bytes.
+    let raw = read_at_most(path, 2 * MAX_TOML_BYTES)?.ok_or_else(|| too_large(MAX_TOML_BYTES))?;
+    let text = to_string(to_text(&raw)?)?;
+    check_toml_size(&text).map(|()| text)
+}
+
+/// Checks that a TOML text can be parsed in a few hundred MiB of memory.
+///
+/// # Errors
+/// Returns `FileTooLarge` with the limit that it exceeds.
+pub fn check_toml_size(text: &str) -> io::Result<()> {
+    if text.len() as u64 > MAX_TOML_BYTES {
+        return Err(too_large(MAX_TOML_BYTES));
+    }
+    if text.matches(['[', '{', '.']).count() > MAX_TOML_TABLES {
+        let message = format!("it is over the limit of {MAX_TOML_TABLES} opening brackets, braces and dots");
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
+    }
+    Ok(())
+}
+
+fn to_string(bytes: Vec<u8>) -> io::Result<String> {
+    String::from_utf8(bytes).map_err(|_| {
         io::Error::new(io::ErrorKind::InvalidData, "it is not UTF-8 text; save it with the encoding UTF-8")
     })
 }
@@ -46,18 +80,22 @@ pub fn read_if_converted(path: &Path) -> Option<String> {
     (plain != raw).then(|| String::from_utf8_lossy(&plain).into_owned())
 }
 
-#[expect(clippy::disallowed_methods, reason = "these files belong to the machine, not to the site's data")]
 fn read_raw(path: &Path) -> io::Result<Vec<u8>> {
+    read_at_most(path, MAX_FILE_BYTES)?.ok_or_else(|| too_large(MAX_FILE_BYTES))
+}
+
+/// Returns `None` if the file has more than `limit` bytes.
+#[expect(clippy::disallowed_methods, reason = "these files belong to the machine, not to the site's data")]
+fn read_at_most(path: &Path, limit: u64) -> io::Result<Option<Vec<u8>>> {
     let (file, mut raw) = (std::fs::File::open(path)?, Vec::new());
     // A pipe or a device has no length, so the read is limited as well.
-    if file.metadata()?.len() > MAX_FILE_BYTES
-        || file.take(MAX_FILE_BYTES + 1).read_to_end(&mut raw)? as u64 > MAX_FILE_BYTES
-    {
-        let message =
-            format!("it is over the limit of {} MiB, so it is probably the wrong file", MAX_FILE_BYTES >> 20);
-        return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
-    }
-    Ok(raw)
+    let fits = file.metadata()?.len() <= limit && file.take(limit + 1).read_to_end(&mut raw)? as u64 <= limit;
+    Ok(fits.then_some(raw))
+}
+
+fn too_large(limit: u64) -> io::Error {
+    let message = format!("it is over the limit of {} MiB, so it is probably the wrong file", limit >> 20);
+    io::Error::new(io::ErrorKind::FileTooLarge, message)
 }
 
 /// Converts UTF-16 that has a byte order mark, and returns anything else as it is.

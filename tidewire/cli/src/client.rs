@@ -207,12 +207,7 @@ impl Client {
 
     /// Posts a write in JSON. Returns the JSON response, and whether enough replicas confirmed it.
     pub(crate) fn post_write(&self, path: &str, body: &[u8]) -> Result<WriteResponse, CommandFailure> {
-        let mut request =
-            self.agent.post(format!("{}{path}", self.base)).header("Content-Type", "application/json");
-        if body.len() > ASK_FIRST {
-            request = request.header("Expect", "100-continue");
-        }
-        let mut response = self.write_answer(self.authorized(request).send(body))?;
+        let mut response = self.write_answer(self.send_json(path, body))?;
         let body = self.body(&mut response).map_err(|lost| lost.with("the write has happened"))?;
         let mut result: serde_json::Map<String, serde_json::Value> =
             serde_json::from_slice(&body).map_err(|error| self.not_understood(&error))?;
@@ -255,9 +250,7 @@ impl Client {
 
     /// Posts a JSON body and returns the JSON response.
     pub(crate) fn post_json(&self, path: &str, body: &[u8]) -> Result<serde_json::Value, CommandFailure> {
-        let request = self.agent.post(format!("{}{path}", self.base));
-        let request = request.header("Content-Type", "application/json");
-        let mut response = self.answer(self.authorized(request).send(body))?;
+        let mut response = self.answer(self.send_json(path, body))?;
         let body = self.body(&mut response)?;
         serde_json::from_slice(&body).map_err(|error| self.not_understood(&error))
     }
@@ -352,6 +345,15 @@ impl Client {
             "{}: {error}; is `tidewire serve` running there? {hint}",
             self.route()
         ))
+    }
+
+    fn send_json(&self, path: &str, body: &[u8]) -> Result<Response<Body>, ureq::Error> {
+        let mut request =
+            self.agent.post(format!("{}{path}", self.base)).header("Content-Type", "application/json");
+        if body.len() > ASK_FIRST {
+            request = request.header("Expect", "100-continue");
+        }
+        self.authorized(request).send(body)
     }
 
     /// Returns the server's address, and the proxy if there is one.

@@ -62,9 +62,9 @@ pub(super) fn change(args: &ChangeSinkArgs, out: &mut dyn Write) -> Result<(), C
 
 /// Reads the settings of one sink from a file, with or without the `[[sinks]]` header.
 fn read(file: &Path, only: Option<&str>) -> Result<Settings, String> {
-    let text =
-        tidewire_connectors::text_file::read(file).map_err(|error| format!("cannot be read: {error}"))?;
-    let whole: toml::Table = text.parse().map_err(|error: toml::de::Error| error.to_string())?;
+    let text = tidewire_connectors::text_file::read_toml(file)
+        .map_err(|error| format!("cannot be read: {error}"))?;
+    let whole: toml::Table = super::whole_file::parse_toml(&text)?;
     if let Some(only) = only {
         let whole = json!(whole);
         let sinks = whole["sinks"].as_array().map_or(std::slice::from_ref(&whole), Vec::as_slice);

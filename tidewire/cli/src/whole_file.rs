@@ -42,6 +42,18 @@ pub(crate) fn read(path: &Path) -> Result<String, CommandFailure> {
     text_file::read(path).map_err(|error| failed(path, &error))
 }
 
+pub(crate) fn read_toml(path: &Path) -> Result<String, CommandFailure> {
+    text_file::read_toml(path).map_err(|error| failed(path, &error))
+}
+
+/// Parses TOML. The error names the line but does not quote it, because it may be huge or hold a secret.
+pub(crate) fn parse_toml<T: serde::de::DeserializeOwned>(text: &str) -> Result<T, String> {
+    toml::from_str(text).map_err(|error: toml::de::Error| {
+        let before = text.get(..error.span().map_or(0, |span| span.start)).unwrap_or_default();
+        format!("line {}: {}", before.split('\n').count(), error.message())
+    })
+}
+
 /// Removes a file if it exists.
 pub(crate) fn remove(path: &Path) -> Result<(), CommandFailure> {
     #[expect(clippy::disallowed_methods, reason = "the command line has no Disk")]

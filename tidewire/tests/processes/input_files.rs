@@ -87,7 +87,38 @@ fn a_huge_or_endless_file_is_refused_early() {
         assert!(code == Some(2) && output.contains(expected), "{args:?}: {output}");
     }
     let output = server.command().args(["config", "check", &huge]).output().expect("it runs");
-    assert!(String::from_utf8_lossy(&output.stderr).contains("limit of 64 MiB"), "{output:?}");
+    assert!(String::from_utf8_lossy(&output.stderr).contains("limit of 4 MiB"), "{output:?}");
+}
+
+#[test]
+fn toml_that_would_take_much_memory_gets_a_short_refusal() {
+    let server = Server::new("a");
+    for (text, expected) in [
+        (format!("x = [{}]", "1,".repeat(3 << 20)), "limit of 4 MiB"),
+        (format!("x = [{}]", "{a=1},".repeat(100_000)), "limit of 100000 opening brackets"),
+        (format!("\nx = {}", "[".repeat(90_000)), "line 2: "),
+    ] {
+        let (code, output) = server.tidewire(&["sinks", "add", &file(&server, &text)]);
+        assert!(code == Some(2) && output.contains(expected) && output.len() < 500, "{output}");
+    }
+}
+
+#[test]
+fn load_names_the_line_and_the_limit_however_large_a_value_is() {
+    let mut server = Server::new("a");
+    server.start();
+    let line = |bytes| {
+        format!("{{\"key\":\"a\",\"value\":\"v\"}}\n{{\"key\":\"b\",\"value\":\"{}\"}}\n", "x".repeat(bytes))
+    };
+    for (bytes, expected) in
+        [(2 << 20, "max_record_bytes"), (40 << 20, "the body exceeds"), (49 << 20, "limit of 48 MiB")]
+    {
+        let (code, output) = server.tidewire(&["load", TREE, &file(&server, &line(bytes))]);
+        assert!(code == Some(2) && output.contains("line 2") && output.contains(expected), "{output}");
+    }
+    let row = format!("id,name\n1{}\n", ",".repeat(100_000));
+    let (code, output) = server.tidewire(&["load", TREE, &file(&server, &row), "--key-column", "id"]);
+    assert!(code == Some(2) && output.contains("limit of 100000 cells"), "{output}");
 }
 
 #[test]

@@ -22,6 +22,8 @@ const RESERVED: [&str; 12] = [
 ];
 /// Common servers refuse requests with more headers.
 const MAX_HEADERS: usize = 90;
+/// Nor do they accept larger ones, and each request in flight has a copy.
+const MAX_HEADER_BYTES: usize = 64 * 1024;
 const EXAMPLE: &str = "write one header on each line, as in `Authorization: Bearer TOKEN`";
 
 /// Reads a file with one header per line.
@@ -38,9 +40,16 @@ pub(super) fn read(path: &Path) -> Result<HeaderMap, SinkError> {
 }
 
 fn parse(text: &str) -> Result<HeaderMap, String> {
-    let mut headers = HeaderMap::new();
+    let (mut headers, mut bytes) = (HeaderMap::new(), 0);
     let lines = text.lines().map(str::trim).zip(1..);
     for (line, number) in lines.filter(|(line, _)| !line.is_empty() && !line.starts_with('#')) {
+        bytes += line.len();
+        if bytes > MAX_HEADER_BYTES {
+            return Err(format!(
+                "line {number} takes the headers over the limit of {} KiB",
+                MAX_HEADER_BYTES >> 10
+            ));
+        }
         let (name, value) = parse_line(line).map_err(|cause| format!("line {number} {cause}"))?;
         if headers.len() == MAX_HEADERS {
             return Err(format!("has more than {MAX_HEADERS} headers"));
@@ -96,6 +105,10 @@ mod tests {
             ("A: hunter2\rB: c", "line 1 has a control character"),
             ("A: b\nContent-Length: hunter2", "line 2 sets the header content-length"),
             (&"A: hunter2\n".repeat(100), "more than 90"),
+            (
+                &format!("A: b\nB: {}", "hunter2".repeat(10_000)),
+                "line 2 takes the headers over the limit of 64 KiB",
+            ),
         ] {
             let error = parse(text).unwrap_err();
             assert!(error.contains(cause) && !error.contains("hunter2"), "{text:?}: {error}");

@@ -196,7 +196,8 @@ async fn an_edge_site_needs_its_hub_after_a_longer_downtime_and_obeys_it_after_a
         clock.tick().expect("a heartbeat");
         clock.hear(&hub, NOW + 1_000);
     };
-    let (written, ()) = tokio::join!(clock.ready_to_write(&Limits::default()), heartbeat_and_reply);
+    let limits = Limits::default();
+    let (written, ()) = tokio::join!(clock.ready_to_write(&limits), heartbeat_and_reply);
     written.expect_err("the hub's clock says that the site was hardly off");
     assert!(clock.ceiling().millis() < NOW + 60_000, "nothing has followed the wrong clock");
 }

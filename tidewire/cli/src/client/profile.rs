@@ -57,11 +57,8 @@ impl Profile {
     }
 
     pub(crate) fn read(file: &Path) -> Result<Self, CommandFailure> {
-        let text = whole_file::read(file)?;
-        let profile: Self = toml::from_str(&text).map_err(|error: toml::de::Error| {
-            let before = text.get(..error.span().map_or(0, |span| span.start)).unwrap_or_default();
-            failed(file, &format!("line {}: {}", before.split('\n').count(), error.message()))
-        })?;
+        let text = whole_file::read_toml(file)?;
+        let profile: Self = whole_file::parse_toml(&text).map_err(|error| failed(file, &error))?;
         let mut names = BTreeSet::new();
         for site in &profile.sites {
             ClusterId::new(&site.name).map_err(|error| failed(file, &error))?;

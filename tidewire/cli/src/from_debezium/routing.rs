@@ -17,6 +17,9 @@ use super::tables::TableFilter;
 const ANY_SCHEMA: [&str; 3] = ["qzschema", "public", "S_2"];
 const ANY_NAME: [&str; 4] = ["qzname", "t", "Order_Items_2024", "9"];
 
+/// The longest name that a router may give. Kafka allows 249 characters, but a later router may shorten it again.
+const MAX_ROUTED_BYTES: usize = 1_000;
+
 /// A table, or the routing value of an outbox, with its topic after the routers so far.
 struct Sample {
     schema: String,
@@ -43,14 +46,16 @@ pub(super) struct Routing {
 impl Routing {
     pub(super) fn take(options: &mut Options, tables: &TableFilter) -> Self {
         let option = options.current_name("topic.prefix", "database.server.name", Release(2, 0));
-        let prefix = options.take_required(option);
+        let mut prefix = options.take_required(option);
         if options.release < Release(2, 0) {
             options.ignore_in_release("topic.delimiter");
             options.ignore_in_release("topic.naming.strategy");
         }
-        let delimiter = options.take("topic.delimiter").unwrap_or_else(|| ".".to_owned());
-        for (option, text) in [(option, &prefix), ("topic.delimiter", &delimiter)] {
+        let mut delimiter = options.take("topic.delimiter").unwrap_or_else(|| ".".to_owned());
+        for (option, text) in [(option, &mut prefix), ("topic.delimiter", &mut delimiter)] {
             if !is_topic_text(text) {
+                // Every sample would have a copy of it.
+                text.truncate(text.floor_char_boundary(MAX_ROUTED_BYTES));
                 options.refuse(
                     option,
                     "may contain only letters, digits, dots, hyphens and underscores, up to 200 of them.",
@@ -161,6 +166,12 @@ impl Routing {
             let Some(topic) = router.apply(&sample.topic, replacement) else {
                 return options.refuse(option, "lacks a group that its replacement refers to.");
             };
+            if topic.len() > MAX_ROUTED_BYTES {
+                return options.refuse(
+                    option,
+                    format!("gives a topic over the limit of {MAX_ROUTED_BYTES} characters."),
+                );
+            }
             if router.leaves_a_rest(&sample.topic) {
                 self.partial_match = Some(option.to_owned());
             }
@@ -194,7 +205,7 @@ impl Routing {
 
     fn template(&self, usual: &str) -> Option<String> {
         let placeholder = if self.is_outbox { "{route}" } else { "{table}" };
-        let first = self.samples.first()?;
+        let first = self.samples.first().filter(|first| is_topic_text(&first.topic))?;
         // A name can also occur in the fixed text, as in `orders.orders`, so each of its places is tried.
         let variants = |text: &str, name: &str, placeholder: &str| -> Vec<String> {
             let places = text.rmatch_indices(name).filter(|_| !name.is_empty()).map(|(start, _)| start);
@@ -274,10 +285,10 @@ fn compile(pattern: &str) -> Option<Regex> {
     RegexBuilder::new(&format!("^(?:{pattern})$")).unicode(false).build().ok()
 }
 
-/// Fills in a replacement as Java does, where `$1_x` is the first group and `_x`.
+/// Fills in a replacement as Java does, where `$1_x` is the first group and `_x`. Stops once the result is too long.
 fn substitute(replacement: &str, captures: &Captures<'_>) -> Option<String> {
     let (mut topic, mut characters) = (String::new(), replacement.chars().peekable());
-    while let Some(character) = characters.next() {
+    while let Some(character) = characters.next().filter(|_| topic.len() <= MAX_ROUTED_BYTES) {
         match character {
             '\\' => topic.push(characters.next()?),
             '$' => {

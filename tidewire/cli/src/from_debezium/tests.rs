@@ -282,6 +282,20 @@ fn a_router_becomes_a_template_only_if_all_tables_agree() {
 }
 
 #[test]
+fn routers_that_multiply_a_name_are_refused_early() {
+    let names = Vec::from_iter((0..20).map(|number| format!("r{number}")));
+    let router = |name: &String| {
+        format!(
+            "transforms.{name}.type=org.apache.kafka.connect.transforms.RegexRouter\n\
+             transforms.{name}.regex=(.*)\ntransforms.{name}.replacement={}\n",
+            "$1".repeat(100)
+        )
+    };
+    translate(&format!("transforms={}\n{}", names.join(","), String::from_iter(names.iter().map(router))))
+        .assert_refuses("transforms.r0.regex");
+}
+
+#[test]
 fn the_logical_router_fits_only_without_schemas_and_its_key_field() {
     let router = "transforms=r\ntransforms.r.type=io.debezium.transforms.ByLogicalTableRouter
         transforms.r.topic.regex=.*\ntransforms.r.topic.replacement=all\n";

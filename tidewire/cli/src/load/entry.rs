@@ -4,7 +4,6 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::de::{Error as _, IgnoredAny};
 use serde::{Deserialize, Deserializer, Serialize};
-use serde_json::Value;
 use serde_json::value::RawValue;
 use tidewire_core::id::{ClusterId, Hlc, OriginTag, Version};
 use tidewire_core::tree::ReadPosition;
@@ -114,18 +113,18 @@ pub(super) struct Line {
     winner: Option<IgnoredAny>,
     #[serde(rename = "winner_key", alias = "winner_key_base64", skip_serializing)]
     _winner_key: IgnoredAny,
-    #[serde(skip_serializing)]
-    pub(super) tree: Value,
-    #[serde(skip_serializing)]
-    version: Value,
+    #[serde(skip_serializing, deserialize_with = "only_text")]
+    pub(super) tree: Option<String>,
+    #[serde(skip_serializing, deserialize_with = "only_text")]
+    version: Option<String>,
     #[serde(rename = "hlc_ms", skip_serializing)]
     _hlc_ms: IgnoredAny,
     #[serde(rename = "origin", skip_serializing)]
     _origin: IgnoredAny,
     #[serde(skip_serializing)]
     dot: Option<IgnoredAny>,
-    #[serde(skip_serializing)]
-    cursor: Value,
+    #[serde(skip_serializing, deserialize_with = "only_text")]
+    cursor: Option<String>,
     #[serde(rename = "tx", skip_serializing)]
     _tx: IgnoredAny,
     #[serde(rename = "dependencies", skip_serializing)]
@@ -184,7 +183,7 @@ impl Line {
 
     /// Returns whether the line comes from a change feed, as opposed to a scan or another program.
     pub(super) fn is_change(&self) -> bool {
-        self.cursor.is_string()
+        self.cursor.is_some()
     }
 
     /// Returns whether the line is a change from the log, as opposed to a snapshot row.
@@ -193,11 +192,11 @@ impl Line {
     }
 
     pub(super) fn position(&self) -> Option<ReadPosition> {
-        self.cursor.as_str()?.parse().ok()
+        self.cursor.as_ref()?.parse().ok()
     }
 
     pub(super) fn version(&self) -> Option<Version> {
-        let (hlc, origin) = self.version.as_str()?.split_once('@')?;
+        let (hlc, origin) = self.version.as_ref()?.split_once('@')?;
         // A site whose name was not known appears as its tag.
         let origin = match origin.strip_prefix("origin ") {
             Some(tag) => OriginTag::new(u64::from_str_radix(tag, 16).ok()?),
@@ -254,12 +253,22 @@ pub(crate) fn is_collection(name: &str) -> bool {
 
 /// Returns whether a line names its operation, as changes do and the entries of a scan do not.
 fn has_op(text: &[u8]) -> bool {
-    serde_json::from_slice::<Value>(text).is_ok_and(|line| line.get("op").is_some())
+    #[derive(Deserialize)]
+    struct Operation {
+        op: Option<IgnoredAny>,
+    }
+    serde_json::from_slice::<Operation>(text).is_ok_and(|line| line.op.is_some())
+}
+
+/// Skips any JSON value other than a string. Parsing a list would take 16 times its size.
+fn only_text<'de, D: Deserializer<'de>>(field: D) -> Result<Option<String>, D::Error> {
+    let json = <&RawValue>::deserialize(field)?.get();
+    json.starts_with('"').then(|| serde_json::from_str(json).map_err(D::Error::custom)).transpose()
 }
 
 fn text_of<'de, D: Deserializer<'de>>(field: D) -> Result<Option<String>, D::Error> {
-    let json = Option::<Box<RawValue>>::deserialize(field)?;
-    let text = |json: Box<RawValue>| match json.get() {
+    let json = Option::<&RawValue>::deserialize(field)?;
+    let text = |json: &RawValue| match json.get() {
         text if text.starts_with('"') => serde_json::from_str(text).map_err(D::Error::custom),
         other => Ok(other.to_owned()),
     };

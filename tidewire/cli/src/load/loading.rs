@@ -333,13 +333,12 @@ impl<'a> Loading<'a> {
         has_keys: bool,
     ) -> Result<(), CommandFailure> {
         let Some(first) = numbers.first() else { return Ok(()) };
-        let list = ops.iter().map(|op| op.get()).collect::<Vec<_>>().join(",");
         let (resource, options) = match (self.args.if_newer, has_keys) {
             (true, _) => ("import?if_newer=true", ""),
             (false, true) => ("batch", r#""atomic":true,"#),
             (false, false) => ("import", ""),
         };
-        let (path, body) = (tree_path(&self.args.tree, resource), format!(r#"{{{options}"ops":[{list}]}}"#));
+        let (path, body) = (tree_path(&self.args.tree, resource), request_body(options, ops));
         let failure = match patiently(|| self.client.post_json(&path, body.as_bytes())) {
             Ok(response) => {
                 let skipped = response["skipped"].as_u64().unwrap_or(0);
@@ -364,6 +363,11 @@ impl<'a> Loading<'a> {
         };
         Err(failure.with(&format!("{advice}{}", self.how_to_resume(*first))))
     }
+}
+
+fn request_body(options: &str, ops: &[Box<RawValue>]) -> String {
+    let list = ops.iter().flat_map(|op| [",", op.get()]).skip(1);
+    ["{", options, r#""ops":["#].into_iter().chain(list).chain(["]}"]).collect::<Vec<_>>().concat()
 }
 
 /// Returns whether a line is the last of the input, and only the start of a JSON value.

@@ -37,7 +37,7 @@ impl<'a> LossCheck<'a> {
         if self.args.if_newer {
             return Ok(());
         }
-        if let Some(tree) = line.tree.as_str() {
+        if let Some(tree) = line.tree.as_deref() {
             let first = self.source_tree.get_or_insert_with(|| tree.to_owned());
             if first != tree {
                 return Err(format!(
@@ -47,7 +47,7 @@ impl<'a> LossCheck<'a> {
             }
         }
         // The lines of a feed are meant to replace each other, and a collection's own line only sets its deadline.
-        if line.is_change() || line.tree.is_string() || (line.value_type.is_some() && !line.has_element()) {
+        if line.is_change() || line.tree.is_some() || (line.value_type.is_some() && !line.has_element()) {
             return Ok(());
         }
         let key = line.key_bytes();

@@ -188,7 +188,7 @@ impl SiteFiles {
     pub(super) fn read(profile: &Profile, site: &ProfileSite) -> Result<Self, CommandFailure> {
         let (folder, file) = (profile.path(&site.name), members_file(profile, &site.name));
         let saved = file.exists().then(|| Members::read(&file)).transpose()?;
-        let text = whole_file::read(&config_file(profile, &site.name)).ok();
+        let text = whole_file::read_toml(&config_file(profile, &site.name)).ok();
         // Next to a profile that was written by hand, a directory of this name may serve another purpose.
         let has_folder = saved.is_some() || text.is_some() || folder.is_dir() && check_empty(&folder).is_ok();
         let listed = text.as_ref().and_then(|text| toml::from_str(text).ok()).unwrap_or_default();
@@ -247,5 +247,10 @@ pub(super) fn write(profile: &Profile, site: &str, members: &Members) -> Result<
     // The URL of a sink, the settings of a mailbox or the address of a custom transport may contain credentials.
     let is_secret = members.sinks.len() + members.former_sinks.len() > 0
         || members.peers.iter().any(|peer| peer.mailbox.is_some() || peer.transport.is_some());
-    whole_file::write(&members_file(profile, site), &text, if is_secret { SECRET } else { PUBLIC })
+    let file = members_file(profile, site);
+    // No command could read the file again.
+    tidewire_connectors::text_file::check_toml_size(&text).map_err(|_| {
+        whole_file::failed(&file, &"it would be too large; share fewer trees with the edge sites")
+    })?;
+    whole_file::write(&file, &text, if is_secret { SECRET } else { PUBLIC })
 }

@@ -47,7 +47,7 @@ pub fn load_with(path: &Path, types: &Types) -> Result<ClusterConfig, ConfigErro
 
 pub(super) fn load_with_sources(path: &Path, types: &Types) -> Result<LoadedConfig, ConfigError> {
     let file = path.display().to_string();
-    let text = tidewire_connectors::text_file::read(path).map_err(|error| {
+    let text = tidewire_connectors::text_file::read_toml(path).map_err(|error| {
         let advice = "; `tidewire config example` prints a file to start from";
         ConfigError::from(Problem::new("", format!("cannot be read: {error}{advice}"))).in_file(&file)
     })?;
@@ -107,10 +107,9 @@ pub(super) fn read<'a>(
     types: &'a Types,
 ) -> Result<(ClusterConfig, Vec<Problem>, ConfigReader<'a>), ConfigError> {
     let mut reader = ConfigReader::new(text, types);
-    let tree = DeTable::parse(text).map_err(|error| reader.syntax(&error))?;
-    let mut values: toml::Table = toml::from_str(text).map_err(|error| reader.syntax(&error))?;
+    let (tree, mut values) = reader.parse(text)?;
     reader.ignored = ignored_settings::remove_from(&mut values);
-    reader.check_root(tree.get_ref(), &values);
+    reader.check_root(&tree, &values);
     reader.overlay(environment, &mut values);
     reader.check_required(&values);
     let mut problems = std::mem::take(&mut reader.problems);
@@ -139,12 +138,12 @@ pub(super) fn read<'a>(
 pub(super) fn parse_members(text: &str) -> Result<Members, ConfigError> {
     let types = Types::default();
     let mut reader = ConfigReader::new(text, &types);
-    let tree = DeTable::parse(text).map_err(|error| reader.syntax(&error))?.into_inner();
-    let values: toml::Table = toml::from_str(text).map_err(|error| reader.syntax(&error))?;
+    let (tree, values) = reader.parse(text)?;
     let sections =
         tree.into_iter().filter(|(name, _)| matches!(&**name.get_ref(), "peers" | "trees" | "sinks"));
     reader.check_root(&sections.collect(), &values);
     reader.check_required(&values);
+    drop(values);
     // The file has none of the other sections that a configuration requires.
     reader.problems.retain(|problem| problem.line.is_some());
     ConfigError::unless_empty(std::mem::take(&mut reader.problems))?;
@@ -210,6 +209,13 @@ impl<'a> ConfigReader<'a> {
 
     fn line_of(&self, position: usize) -> usize {
         1 + self.line_ends.partition_point(|end| *end < position)
+    }
+
+    /// Returns the values of a text twice: with their positions, and without.
+    fn parse<'t>(&self, text: &'t str) -> Result<(DeTable<'t>, toml::Table), ConfigError> {
+        let tree = DeTable::parse(text).map_err(|error| self.syntax(&error))?;
+        let values = serde::Deserialize::deserialize(toml::Deserializer::from(tree.clone()));
+        Ok((tree.into_inner(), values.map_err(|error| self.syntax(&error))?))
     }
 
     fn syntax(&self, error: &toml::de::Error) -> ConfigError {

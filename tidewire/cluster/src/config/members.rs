@@ -49,7 +49,7 @@ impl Members {
     }
 
     fn load(path: &Path) -> Result<Self, ConfigError> {
-        let members = match text_file::read(path) {
+        let members = match text_file::read_toml(path) {
             #[cfg(feature = "server")]
             Ok(text) => super::file::parse_members(&text),
             #[cfg(not(feature = "server"))]

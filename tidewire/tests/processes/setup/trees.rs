@@ -74,7 +74,7 @@ fn the_members_file_is_read_like_the_configuration() {
         ("echo '[[half' >> $file", "members.toml: line 7: not valid TOML"),
         ("echo 'retird = []' > $file", "members.toml: line 1: unknown field `retird`"),
         (r"printf '\xe9' >> $file", "members.toml: cannot be read: it is not UTF-8"),
-        ("truncate -s 65M $file", "over the limit of 64 MiB"),
+        ("truncate -s 65M $file", "over the limit of 4 MiB"),
     ] {
         operator.run(&format!("cp good $file; {damage}"));
         operator.fails(check, 2, message);

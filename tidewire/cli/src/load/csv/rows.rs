@@ -8,8 +8,10 @@ use std::io::{self, Read};
 use csv::{ByteRecord, Reader, ReaderBuilder};
 use tidewire_core::limits::MAX_RECORD_BYTES_CEILING;
 
-/// The maximum size of a row: enough for the largest value if all its bytes are doubled quotes.
-pub(super) const ROW_BYTES: usize = 2 * MAX_RECORD_BYTES_CEILING;
+/// The maximum size of a row. The parser takes up to 16 bytes for each empty cell.
+pub(super) const ROW_BYTES: usize = MAX_RECORD_BYTES_CEILING;
+/// The maximum number of cells in a row. Spreadsheets end at 16,384.
+const MAX_CELLS: usize = 100_000;
 
 /// The reason why a row cannot be loaded.
 #[derive(Debug)]
@@ -127,6 +129,12 @@ impl<R: Read> RowReader<R> {
         let line = self.next_line + count_lines(&text[..empty_lines], self.after_return);
         if !found.map_err(|error| CsvProblem { line, cause: format!("it cannot be read: {error}") })? {
             return Ok(false);
+        }
+        if self.row.cells.len() > MAX_CELLS {
+            return Err(CsvProblem {
+                line,
+                cause: format!("the row is over the limit of {MAX_CELLS} cells"),
+            });
         }
         self.row.line = line;
         self.row.check_quotes(&text[empty_lines..]).map_err(|cause| CsvProblem { line, cause })?;
