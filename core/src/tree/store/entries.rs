@@ -4,7 +4,10 @@
 //! the key and value. All data is stored in chunks and pages that never move. Growing by copying into a larger buffer
 //! would block all readers and writers, and would need memory for both buffers.
 
+use parking_lot::Mutex;
+
 use super::cells::Cells;
+use super::dead_ranges::DeadRanges;
 use super::entry::{Data, Entry, GONE, LIVE, NewEntry, PACKED, REFERENCE, deadline_bytes, is_reference};
 use super::exact_scan::ExactScans;
 use super::packed_rows::{PackedRow, PackedRows};
@@ -61,6 +64,8 @@ pub(super) struct Entries {
     unpacked: usize,
     /// The scans that need the entries from before a change.
     pub(super) scans: ExactScans,
+    /// Scans add to it, and every write that brings a key to life corrects it.
+    pub(super) dead: Mutex<DeadRanges>,
     /// `None` if all values stay in memory.
     pub(super) values: Option<Box<ValueIndex>>,
 }
@@ -157,6 +162,10 @@ impl Entries {
         if !self.scans.is_empty() {
             self.tell_scans(slot, new.key);
         }
+        let dead = self.dead.get_mut();
+        if !dead.is_empty() && flags & LIVE != 0 && self.slots.get(slot).flags() & LIVE == 0 {
+            dead.revive(new.key);
+        }
         if self.values.is_some() {
             self.store_tracked(slot, new, flags);
         } else {
@@ -251,6 +260,7 @@ impl Entries {
 
     /// Adds the rows of a snapshot chunk. They stay in the chunk until [`unpack_some`](Self::unpack_some) moves them.
     pub(super) fn append(&mut self, rows: PackedRows, places: &[PackedRow]) {
+        debug_assert!(self.dead.get_mut().is_empty(), "rows are appended before the first scan");
         let (first, run) = (self.len(), u32::try_from(self.packed.len()).expect("a chunk has many rows"));
         for row in places {
             let (flags, origin) = (row.flags | PACKED, self.origin(row.version.origin));

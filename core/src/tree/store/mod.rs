@@ -5,6 +5,7 @@
 
 mod cells;
 mod counted_tree;
+mod dead_ranges;
 mod deadlines;
 mod early_arrivals;
 mod element_order;
@@ -48,6 +49,7 @@ pub(super) use reap_guard::ReapGuard;
 pub(super) use repeat_rule::RepeatRule;
 #[cfg(test)]
 pub(crate) use state::SCANNED;
+pub(crate) use state::dead_walk::PageSurvey;
 #[cfg(test)]
 pub(crate) use state::digest::STEP_BYTES as DIGEST_STEP_BYTES;
 pub(crate) use state::held::{HeldChanges, HeldEntry, HeldRow};

@@ -7,6 +7,7 @@ mod bookkeeping;
 mod cache_lines;
 mod changed_consumers;
 mod current;
+pub(super) mod dead_walk;
 pub(super) mod digest;
 mod discards;
 mod expired;
@@ -27,6 +28,7 @@ mod spilling;
 mod totals;
 mod visible;
 
+#[cfg(test)]
 use std::cell::Cell;
 use std::ops::Range;
 
@@ -374,14 +376,8 @@ impl State {
     ) -> (Vec<HeldRow>, bool) {
         let (mut rows, mut taken, mut more) = (Vec::new(), 0, false);
         let before = |key: &[u8]| key < prefix || after.is_some_and(|after| key <= after);
-        // Stream keys are skipped, unless the prefix itself is a stream key.
-        let (jumps, met) = (!is_stream_key(prefix), Cell::new(false));
-        let mut visit = |entry: Entry<'_>| {
+        let visit = |entry: Entry<'_>| {
             if !entry.key().starts_with(prefix) || rows.len() >= limit {
-                return false;
-            }
-            if jumps && is_stream_key(entry.key()) {
-                met.set(true);
                 return false;
             }
             #[cfg(test)]
@@ -399,9 +395,10 @@ impl State {
             }
             !more
         };
-        self.walk(before, &mut visit);
-        if met.get() {
-            self.walk(|key| before(key) || key < &BEHIND_STREAMS[..], visit);
+        if is_stream_key(prefix) {
+            self.walk_past_dead(before, visit);
+        } else {
+            self.scan_outside_streams(before, visit);
         }
         (rows, more)
     }

@@ -18,12 +18,14 @@ use crate::contract::Progress;
 use crate::contract::{Feature, FeatureSet};
 use crate::id::Lsn;
 use crate::latest::Latest;
-use crate::tree::store::State;
+use crate::tree::store::{PageSurvey, State};
 use crate::wal::Log;
 
 /// The maximum number of steps spent on sorting new keys before a walk. No tree needs this many, but the limit ends the
 /// loop if writers add keys as fast as they are sorted.
 const SETTLING_STEPS: usize = 1 << 17;
+/// The same for the steps that look for tombstones, which is enough for 30 million of them.
+const SURVEY_STEPS: usize = 1 << 12;
 /// How long the first attempt to lock several states waits for each. The time doubles up to the second value.
 const LOCK_PATIENCE: (Duration, Duration) = (Duration::from_millis(5), Duration::from_secs(1));
 
@@ -227,6 +229,17 @@ impl AppliedState {
     pub(crate) fn settle(&self) {
         for _ in 0..SETTLING_STEPS {
             if !self.read().settle_some() {
+                return;
+            }
+        }
+    }
+
+    /// Does the slow parts of a scan in steps, between which writes can be applied.
+    pub(crate) fn prepare_scan(&self, prefix: &[u8], after: Option<&[u8]>, limits: (usize, usize)) {
+        self.settle();
+        let mut page = PageSurvey::new(prefix, after, limits);
+        for _ in 0..SURVEY_STEPS {
+            if !self.read().survey_some(&mut page) {
                 return;
             }
         }

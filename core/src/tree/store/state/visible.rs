@@ -124,7 +124,7 @@ impl State {
         let mut start: Option<&[u8]> = after;
         loop {
             let (mut end, mut visited) = (None, 0);
-            self.walk_outside_streams(
+            self.scan_outside_streams(
                 |key| key < prefix || start.is_some_and(|start| key <= start),
                 |entry| {
                     if !entry.key().starts_with(prefix) {
