@@ -1,4 +1,4 @@
-"""Runs the sites that `init` and `invite` write, on loopback with TLS, for scripts/calm, scripts/fleet, scripts/recoveries and scripts/soak."""
+"""Runs the sites that `init` and `invite` write, on loopback with TLS, for the scripts that test several sites."""
 
 import http.client
 import json
