@@ -7,11 +7,11 @@
 use parking_lot::Mutex;
 
 use super::cells::Cells;
-use super::dead_ranges::DeadRanges;
 use super::entry::{Data, Entry, GONE, LIVE, NewEntry, PACKED, REFERENCE, deadline_bytes, is_reference};
 use super::exact_scan::ExactScans;
 use super::packed_rows::{PackedRow, PackedRows};
 use super::slots::{Shape, Slot, Slots};
+use super::state::dead_ranges::DeadRanges;
 use super::values::ValueIndex;
 use crate::id::{OriginTag, Version};
 

@@ -5,7 +5,6 @@
 
 mod cells;
 mod counted_tree;
-mod dead_ranges;
 mod deadlines;
 mod early_arrivals;
 mod element_order;

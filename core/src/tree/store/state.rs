@@ -7,6 +7,7 @@ mod bookkeeping;
 mod cache_lines;
 mod changed_consumers;
 mod current;
+pub(super) mod dead_ranges;
 pub(super) mod dead_walk;
 pub(super) mod digest;
 mod discards;

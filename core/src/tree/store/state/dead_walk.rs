@@ -1,8 +1,8 @@
 //! Walks the entries for a scan, jumping over the long stretches of tombstones that earlier scans have found.
 
+use super::dead_ranges::DeadRanges;
 use super::{State, key_of_slot};
 use crate::contract::stream_keys::{BEHIND_STREAMS, is_stream_key};
-use crate::tree::store::dead_ranges::DeadRanges;
 use crate::tree::store::entry::Entry;
 
 /// A walk looks for a known range after this many tombstones in a row. A jump costs about as much as they do.

@@ -11,7 +11,7 @@ const MAX_RANGES: usize = 1_024;
 
 /// Disjoint ranges that contain no live entry.
 #[derive(Debug, Default)]
-pub(super) struct DeadRanges {
+pub(in crate::tree::store) struct DeadRanges {
     /// The exclusive end of each range, by its start.
     ends: BTreeMap<Vec<u8>, Vec<u8>>,
 }
@@ -22,7 +22,7 @@ fn successor(key: &[u8]) -> Vec<u8> {
 }
 
 impl DeadRanges {
-    pub(super) fn is_empty(&self) -> bool {
+    pub(in crate::tree::store) fn is_empty(&self) -> bool {
         self.ends.is_empty()
     }
 
@@ -45,7 +45,7 @@ impl DeadRanges {
 
     /// Takes a key that is about to become live out of its range.
     #[cold]
-    pub(super) fn revive(&mut self, key: &[u8]) {
+    pub(in crate::tree::store) fn revive(&mut self, key: &[u8]) {
         let Some((start, end)) = self.around(key).map(|(start, end)| (start.to_vec(), end.to_vec())) else {
             return;
         };
