@@ -181,10 +181,12 @@ impl DiskSpace {
         self.has_refused_metadata.swap(false, Relaxed)
     }
 
-    /// Finds out how much the disk really accepts, if it has refused a write or still accepted little the last time.
-    /// `try_writing` returns how many of that many bytes it could write, or `None` for all. Blocks.
-    pub fn verify(&self, try_writing: impl FnOnce(u64) -> Option<u64>) {
-        if self.has_refused.swap(false, Relaxed) || self.writable.load(Relaxed) != UNKNOWN {
+    /// Finds out how much the disk really accepts, after it has refused a write. As long as that is little, it tries
+    /// again whenever `is_due`. `try_writing` returns how many of that many bytes it could write, or `None` for all. Blocks.
+    pub fn verify(&self, is_due: bool, try_writing: impl FnOnce(u64) -> Option<u64>) {
+        let has_refused = self.has_refused.swap(false, Relaxed);
+        let is_limited = self.writable.load(Relaxed) != UNKNOWN;
+        if is_limited && is_due || !is_limited && has_refused {
             let written = try_writing(4 * self.unit.load(Relaxed));
             self.writable.store(written.unwrap_or(UNKNOWN), Relaxed);
         }

@@ -10,16 +10,21 @@ use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
+use parking_lot::Mutex;
 use tidewire_core::disk::{Disk, OpenMode};
 use tidewire_core::limits::{DiskSpace, Limits};
 use tidewire_core::random::Random;
 use tidewire_core::wal::file::LogFiles;
+use tokio::time::Instant;
 
 /// The name of the file in the data directory.
 pub(super) const RESERVE_FILE: &str = "RESERVE";
 /// The file that exists while the site tries how much it can write.
 const TRIAL_FILE: &str = "RESERVE.tmp";
+/// A trial takes the last byte for a moment, which can fail another write, so it is not repeated more often.
+const TRIAL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The reserve file of one data directory. All methods block.
 pub(super) struct ReserveFile {
@@ -27,18 +32,25 @@ pub(super) struct ReserveFile {
     root: PathBuf,
     bytes: u64,
     is_complete: AtomicBool,
+    last_trial: Mutex<Instant>,
 }
 
 impl ReserveFile {
     pub(super) fn new(disk: Arc<dyn Disk>, root: &Path, limits: &Limits) -> Self {
-        Self { disk, root: root.to_owned(), bytes: DiskSpace::unit_of(limits), is_complete: false.into() }
+        Self {
+            disk,
+            root: root.to_owned(),
+            bytes: DiskSpace::unit_of(limits),
+            is_complete: false.into(),
+            last_trial: Instant::now().into(),
+        }
     }
 
     /// Makes room for small files on a disk that is completely full. The logs in `log_dirs` must be closed.
     pub(super) fn make_room_at_start(&self, log_dirs: impl Iterator<Item = PathBuf>) {
         let free = |dir: &Path| self.disk.available(dir).ok().flatten();
-        self.release_if_needed(free(&self.root));
         let wanted = self.bytes / 2;
+        self.release_if_needed(self.try_writing(wanted).or_else(|| free(&self.root)));
         for dir in log_dirs.filter(|dir| free(dir).is_some_and(|free| free < wanted)) {
             // Opening the log reports what is wrong with it.
             if LogFiles::open(self.disk.clone(), &dir).and_then(|log| log.shrink(wanted)).is_ok() {
@@ -70,14 +82,24 @@ impl ReserveFile {
         }
     }
 
+    /// Corrects `space` if the disk accepts less than the system reports. `has_freed` says that files were just removed.
+    pub(super) fn verify(&self, space: &DiskSpace, has_freed: bool) {
+        let is_due = has_freed || self.last_trial.lock().elapsed() >= TRIAL_INTERVAL;
+        space.verify(is_due, |wanted| {
+            *self.last_trial.lock() = Instant::now();
+            self.try_writing(wanted)
+        });
+    }
+
     /// Returns how many of `wanted` bytes a new file can take, or `None` if it is all of them.
-    pub(super) fn try_writing(&self, wanted: u64) -> Option<u64> {
+    fn try_writing(&self, wanted: u64) -> Option<u64> {
+        let (free, path) = (self.disk.available(&self.root).ok()??, self.root.join(TRIAL_FILE));
+        let _left_by_a_crash = self.disk.remove(&path);
         // Filling the disk for a moment is only worth it if the system may be wrong.
-        if self.disk.available(&self.root).ok()?? < wanted {
+        if free < wanted {
             return None;
         }
-        let (path, piece, mut written) = (self.root.join(TRIAL_FILE), noise(self.bytes / 16), 0);
-        let _left_by_a_crash = self.disk.remove(&path);
+        let (piece, mut written) = (noise(self.bytes / 16), 0);
         let outcome = self.disk.open(&path, OpenMode::CreateNew).and_then(|file| {
             while written < wanted {
                 file.write_all_at(&mut [IoSlice::new(&piece)], written)?;

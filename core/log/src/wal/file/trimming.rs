@@ -58,10 +58,10 @@ impl FileStorage {
 
     /// Takes the space that the next trim needs, if the log has a segment to trim and its disk can fill up.
     pub(super) fn prepare_next_trim(&self) {
-        // A trim that is in progress does this afterwards.
+        // A commit must not wait for a trim. The next segment or trim tries again.
         let Some(_alone) = self.trimming.try_lock() else { return };
         if self.limits.disk.free().is_some() && self.segments.read().list.len() > 1 {
-            // Without it, a trim needs free space. The next segment or trim tries again.
+            // Without it, a trim needs free space.
             let _ =
                 TrimPoint::prepare(self.disk.as_ref(), &self.dir, DiskSpace::room_for_a_trim(&self.limits));
         }

@@ -88,7 +88,7 @@ impl LogRetention {
         self.watch(own);
         let volumes = self.volumes.lock().clone();
         for volume in &volumes {
-            self.measure(volume).await?;
+            self.measure(volume, false).await?;
         }
         Ok(())
     }
@@ -153,7 +153,7 @@ impl LogRetention {
         self.trees.provider_of(tree.identity().tree.as_str()).is_none()
     }
 
-    async fn measure(&self, volume: &Volume) -> Result<(), Error> {
+    async fn measure(&self, volume: &Volume, has_freed: bool) -> Result<(), Error> {
         let mut needs = DiskNeeds::default();
         for tree in self.trees_on(volume) {
             let (snapshot, uncovered) = tree.snapshot_needs();
@@ -167,7 +167,7 @@ impl LogRetention {
             let capacity = existing_dir(disk.as_ref(), id, &dirs).and_then(|dir| disk.capacity(dir));
             needs.margin = capacity.map_or(0, |capacity| (capacity / 10).min(LARGEST_MARGIN));
             space.watch(move || disk.available(existing_dir(disk.as_ref(), id, &dirs)?).ok().flatten());
-            reserve_file.iter().for_each(|file| space.verify(|wanted| file.try_writing(wanted)));
+            reserve_file.iter().for_each(|file| file.verify(&space, has_freed));
             space.update(needs, &limits);
             reserve_file.iter().for_each(|file| file.restore(&space));
         };
@@ -176,19 +176,20 @@ impl LogRetention {
 
     /// Gives up the reserve file of a full disk once a log can be trimmed, or if the metadata or a log cannot work without it.
     async fn release_reserve(&self, volume: &Volume, outlooks: &[LogOutlook]) -> Result<(), Error> {
+        let has_failed = |tree: &Tree| tree.failure().is_some_and(|error| error.is_disk_full());
         let is_needed = volume.space.take_refused_metadata()
-            || outlooks.iter().any(|outlook| outlook.freed_bytes > 0 || outlook.log.tree.failure().is_some());
+            || outlooks.iter().any(|outlook| outlook.freed_bytes > 0 || has_failed(&outlook.log.tree));
         let Some(file) = volume.reserve_file.clone().filter(|_| is_needed) else { return Ok(()) };
         let free = volume.space.free();
         if self.context.tasks.blocking(move || file.release_if_needed(free)).await? {
-            self.measure(volume).await?;
+            self.measure(volume, true).await?;
         }
         Ok(())
     }
 
     /// Collects the logs that can release space. They take turns, because the reserve has room for one snapshot.
     async fn free(&self, volume: &Volume) -> Result<(), Error> {
-        self.measure(volume).await?;
+        self.measure(volume, false).await?;
         let (space, outlooks, mut outcome) = (&volume.space, self.outlooks(volume), Ok(()));
         self.release_reserve(volume, &outlooks).await?;
         for LogOutlook { log, freed_bytes, covered_bytes, .. } in outlooks {
@@ -206,7 +207,7 @@ impl LogRetention {
             if log.tree.bounds().first == first {
                 outcome = outcome.and(collected.map(drop));
             }
-            self.measure(volume).await?;
+            self.measure(volume, log.tree.bounds().first > first).await?;
         }
         outcome
     }
