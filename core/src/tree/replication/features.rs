@@ -181,8 +181,14 @@ impl Upgrades<'_> {
     /// Gains a feature for a local write.
     pub(crate) async fn enable_feature(self, feature: Feature) -> Result<(), Error> {
         self.tree.check_writable()?;
-        let deadline = self.tree.0.limits.commit_deadline();
-        let adopted = tokio::time::timeout(deadline, self.adopt_feature(feature)).await;
+        if self.tree.has_feature(feature) {
+            return Ok(());
+        }
+        // If a writer that gives up released the lock, the next one would send another thread into a hanging disk.
+        let (tree, deadline) = (self.tree.clone(), self.tree.0.limits.commit_deadline());
+        let adopting = async move { tree.upgrades().adopt_feature(feature).await };
+        let adopted =
+            tokio::time::timeout(deadline, self.tree.0.tasks.finish("store a feature", adopting)).await;
         adopted.unwrap_or_else(|_| Err(Error::unresponsive_metadata(deadline)))
     }
 
