@@ -277,7 +277,7 @@ async fn an_old_connection_is_kept_while_no_new_one_can_be_made() {
         let _open_again = tokio::net::TcpListener::bind(gate_address).await.unwrap();
         assert!(becomes_outdated(&link).await);
     };
-    tokio::select! {
+    tokio::select! { biased;
         () = relay => panic!("the connection was closed"),
         () = check => {}
     }

@@ -12,6 +12,7 @@ use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls::pki_types::{ServerName, UnixTime};
 use tidewire_core::error::{LinkError, LinkErrorKind};
+use tidewire_core::logging::{RetryLog, log_at};
 use tidewire_core::random::Random;
 use tidewire_core::tasks::Tasks;
 use tidewire_core::transport::PeerIdentity;
@@ -77,7 +78,14 @@ impl TlsLease {
         let (until, is_replaceable) = (self.until, self.is_replaceable.clone());
         let watch = async move {
             sleep_until(until).await;
-            while !matches!(timeout(CONNECT_TIMEOUT, connect_raw(&uri, proxy.as_ref())).await, Ok(Ok(_))) {
+            let retries = RetryLog::default();
+            loop {
+                let error = match timeout(CONNECT_TIMEOUT, connect_raw(&uri, proxy.as_ref())).await {
+                    Ok(Ok(_)) => break,
+                    Ok(Err(error)) => error,
+                    Err(elapsed) => elapsed.into(),
+                };
+                log_at!(retries.failed(), url = %uri, %error, "cannot open a new connection; keeping the old one");
                 sleep(CONNECT_TIMEOUT).await;
             }
             is_replaceable.store(true, Ordering::Relaxed);

@@ -137,6 +137,8 @@ impl GrpcTransport {
     /// Sets the maximum age of an outgoing TLS connection, after which its links move to a new one. Defaults to
     /// [`MAX_CONNECTION_AGE`].
     ///
+    /// An older connection is kept while no new one can be opened.
+    ///
     /// It can be called before or after [`with_tls`](Self::with_tls). Connections without TLS have no maximum age.
     #[must_use]
     pub fn renewing_after(mut self, max_age: Duration) -> Self {
