@@ -41,8 +41,8 @@ use super::replicas::ReplicaArgs;
 use super::table::counted;
 use super::warning::warn;
 
-/// The maximum length of a line: enough for a value of 16 MiB as text and in base64, both of which a scan prints.
-const LINE_BYTES: usize = 48 * 1024 * 1024;
+/// The maximum length of a line: enough for a 16 MiB record in which every byte is escaped as six.
+const LINE_BYTES: usize = 100 * 1024 * 1024;
 /// How long a line may wait for more input before it is written.
 const LINGER: Duration = Duration::from_millis(50);
 /// After this long without input, the lines that belong together have all arrived.

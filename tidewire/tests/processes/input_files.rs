@@ -111,7 +111,7 @@ fn load_names_the_line_and_the_limit_however_large_a_value_is() {
         format!("{{\"key\":\"a\",\"value\":\"v\"}}\n{{\"key\":\"b\",\"value\":\"{}\"}}\n", "x".repeat(bytes))
     };
     for (bytes, expected) in
-        [(2 << 20, "max_record_bytes"), (40 << 20, "the body exceeds"), (49 << 20, "limit of 48 MiB")]
+        [(2 << 20, "max_record_bytes"), (20 << 20, "the body exceeds"), (40 << 20, "limit of 24 MiB")]
     {
         let (code, output) = server.tidewire(&["load", TREE, &file(&server, line(bytes))]);
         assert!(code == Some(2) && output.contains("line 2") && output.contains(expected), "{output}");

@@ -8,6 +8,10 @@ use serde_json::value::RawValue;
 use tidewire_core::id::{ClusterId, Hlc, OriginTag, Version};
 use tidewire_core::tree::ReadPosition;
 
+/// The most bytes that the fields of a line may have without their escapes: a record of 16 MiB in base64. They are
+/// copied several times on their way to the server.
+const FIELD_BYTES: usize = 24 * 1024 * 1024;
+
 /// The operation of a line that `dump` wrote for a stream or a consumer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -136,6 +140,25 @@ pub(super) struct Line {
 }
 
 impl Line {
+    fn field_bytes(&self) -> usize {
+        let Self {
+            key,
+            key_base64,
+            element,
+            element_base64,
+            value,
+            value_base64,
+            end_key,
+            end_key_base64,
+            tree,
+            ..
+        } = self;
+        let texts =
+            [key, key_base64, element, element_base64, value, value_base64, end_key, end_key_base64, tree];
+        let deadlines = [&self.deadline_ms, &self.collection_deadline_ms].into_iter().flatten();
+        texts.into_iter().flatten().map(String::len).chain(deadlines.map(|json| json.get().len())).sum()
+    }
+
     pub(super) fn has_element(&self) -> bool {
         self.element.is_some() || self.element_base64.is_some()
     }
@@ -292,6 +315,9 @@ pub(super) fn parse(text: &[u8]) -> Result<Line, String> {
     if line.value_base64.is_some() {
         // A scan returns a text value in both forms.
         line.value = None;
+    }
+    if line.field_bytes() > FIELD_BYTES {
+        return Err(format!("its key and value are over the limit of {} MiB", FIELD_BYTES >> 20));
     }
     let values = usize::from(line.value.is_some()) + usize::from(line.value_base64.is_some());
     let ends = usize::from(line.end_key.is_some()) + usize::from(line.end_key_base64.is_some());
