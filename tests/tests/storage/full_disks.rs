@@ -187,20 +187,24 @@ fn a_disk_that_another_program_has_filled_recovers_with_any_number_of_snapshots(
 /// That is the case on ext4 after root has used its reserved blocks, and beside a program that keeps writing.
 #[test]
 fn a_log_is_trimmed_although_the_first_bytes_that_the_site_frees_are_lost() {
-    virtual_time(async {
-        let mut world = partitioned(&without_snapshots()).await;
-        for number in 0..150 {
-            assert!(overwrite(&world, 0, number).await);
-            if [100, 120].contains(&number) {
-                world.tree(0).snapshot().await.expect("written");
+    for snapshots in [&[][..], &[100], &[100, 120]] {
+        virtual_time(async {
+            println!("snapshots after the writes {snapshots:?}");
+            let mut world = partitioned(&without_snapshots()).await;
+            for number in 0..150 {
+                assert!(overwrite(&world, 0, number).await);
+                if snapshots.contains(&number) {
+                    world.tree(0).snapshot().await.expect("written");
+                }
             }
-        }
-        let disk = world.sites[0].disk();
-        disk.set_quota(disk.used() - 40_000);
-        sleep(10 * SECOND).await;
-        assert!(!overwrite(&world, 0, 0).await);
-        demand_recovery(&mut world).await;
-    });
+            let disk = world.sites[0].disk();
+            disk.set_quota(disk.used() - 40_000);
+            sleep(10 * SECOND).await;
+            assert!(!overwrite(&world, 0, 0).await);
+            demand_recovery(&mut world).await;
+            assert_eq!(world.tree(0).get("cold").expect("it is kept").value, "first");
+        });
+    }
 }
 
 #[test]
@@ -231,7 +235,7 @@ fn a_site_that_reaches_a_quota_names_the_holder_and_recovers() {
             world.cluster(0).demand_problem(LOG_FAILING, &["of tree t is kept for peer b"]);
             if is_raised {
                 world.sites[0].disk().set_quota(2 * DISK_BYTES);
-                sleep(10 * SECOND).await;
+                sleep(20 * SECOND).await;
                 assert!(overwrite(&world, 0, 0).await);
             }
             demand_recovery(&mut world).await;

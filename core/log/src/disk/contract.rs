@@ -100,6 +100,14 @@ pub trait Disk: Send + Sync + 'static {
     /// Returns `NotFound` if the file does not exist, and `InvalidInput` if the directories differ.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
 
+    /// Like [`rename`](Self::rename), into another directory. Both directories have to be synced.
+    ///
+    /// # Errors
+    /// Fails if `to` is on another file system. The default returns `Unsupported`.
+    fn move_file(&self, _from: &Path, _to: &Path) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
     /// Gives the file `from` the further name `to`, which may be in another directory. The name becomes durable with
     /// [`sync_dir`](Self::sync_dir).
     ///

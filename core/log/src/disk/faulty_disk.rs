@@ -76,6 +76,11 @@ impl Disk for FaultyDisk {
         self.inner.rename(from, to)
     }
 
+    fn move_file(&self, from: &Path, to: &Path) -> io::Result<()> {
+        self.admit(DiskOperation::Rename, "rename", from)?;
+        self.inner.move_file(from, to)
+    }
+
     fn remove(&self, path: &Path) -> io::Result<()> {
         self.admit(DiskOperation::Remove, "remove", path)?;
         self.inner.remove(path)

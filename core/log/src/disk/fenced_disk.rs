@@ -82,6 +82,10 @@ impl Disk for FencedDisk {
         self.through(|disk| disk.rename(from, to))
     }
 
+    fn move_file(&self, from: &Path, to: &Path) -> io::Result<()> {
+        self.through(|disk| disk.move_file(from, to))
+    }
+
     fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()> {
         self.through(|disk| disk.hard_link(from, to))
     }

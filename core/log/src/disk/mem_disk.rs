@@ -234,6 +234,16 @@ impl Disk for MemDisk {
         })
     }
 
+    fn move_file(&self, from: &Path, to: &Path) -> io::Result<()> {
+        self.with("rename", from, |names| {
+            let file = names.file(from)?;
+            names.dir(to.parent().unwrap_or(Path::new("")))?;
+            names.change(NameChange::Remove(from.to_owned()));
+            names.change(NameChange::Create(to.to_owned(), file));
+            Ok(())
+        })
+    }
+
     fn remove(&self, path: &Path) -> io::Result<()> {
         self.with("remove", path, |names| {
             names.file(path)?;

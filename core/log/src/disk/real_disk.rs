@@ -100,6 +100,10 @@ impl Disk for RealDisk {
         if from.parent() != to.parent() {
             return Err(DiskFailure::wrap("rename", from, io::Error::from(io::ErrorKind::InvalidInput)));
         }
+        self.move_file(from, to)
+    }
+
+    fn move_file(&self, from: &Path, to: &Path) -> io::Result<()> {
         fs::rename(from, to).map_err(|error| DiskFailure::wrap("rename", from, error))
     }
 

@@ -15,6 +15,7 @@
 //! Under a quota, the system reports free space that the site may not use. After the disk has refused a write, the site
 //! therefore finds out how much it can still write, and that amount counts.
 
+use std::path::PathBuf;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -86,6 +87,8 @@ pub struct DiskSpace {
     unmeasured: AtomicU64,
     /// The bytes that the disk still accepted after it had refused a write, or `UNKNOWN`.
     writable: AtomicU64,
+    /// A file and its size. A snapshot for which the disk has no room may be written over it.
+    lent_file: parking_lot::Mutex<Option<(PathBuf, u64)>>,
     has_refused: AtomicBool,
     has_refused_metadata: AtomicBool,
     tightened: Notify,
@@ -106,6 +109,7 @@ impl Default for DiskSpace {
             unfinished: 0.into(),
             unmeasured: 0.into(),
             writable: UNKNOWN.into(),
+            lent_file: None.into(),
             has_refused: false.into(),
             has_refused_metadata: false.into(),
             tightened: Notify::new(),
@@ -160,6 +164,21 @@ impl DiskSpace {
         let unfinished = self.unfinished.load(Relaxed);
         let reported = watch.probe.as_ref().and_then(|probe| probe());
         reported.map_or(UNKNOWN, |free| free.min(self.writable.load(Relaxed)).saturating_add(unfinished))
+    }
+
+    /// Offers the blocks of a file of this size to one snapshot, because removing the file might free nothing.
+    pub fn lend_file(&self, path: PathBuf, bytes: u64) {
+        *self.lent_file.lock() = Some((path, bytes));
+    }
+
+    /// Returns the size of the file that is on offer, or zero.
+    pub fn lent_bytes(&self) -> u64 {
+        self.lent_file.lock().as_ref().map_or(0, |(_, bytes)| *bytes)
+    }
+
+    /// Accepts or withdraws that offer, and returns the file's path.
+    pub fn take_lent_file(&self) -> Option<PathBuf> {
+        self.lent_file.lock().take().map(|(path, _)| path)
     }
 
     /// Notes that the disk has refused a write for lack of space.

@@ -85,7 +85,7 @@ impl Tree {
             self.bounds_after_trim(last.covered.min(wanted)).first > self.bounds().first
         };
         if self.last_snapshot().filter(frees).is_none() {
-            self.write_partial_snapshot(free).await?;
+            self.write_partial_snapshot(free.max(self.0.limits.disk.lent_bytes())).await?;
         }
         let Some(newest) = self.last_snapshot().filter(frees) else { return Ok(false) };
         self.rely_on_snapshot(newest.number).await.map(|()| true)

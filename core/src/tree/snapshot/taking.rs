@@ -217,6 +217,11 @@ impl Tree {
             (self.0.snapshots.clone(), header.clone(), self.0.limits.snapshot_chunk_bytes);
         let mut unfinished = self.0.limits.disk.begin_snapshot();
         let mut writer = tasks.blocking(move || begin(&snapshots, &first, chunk_bytes, needed)).await??;
+        // Only a partial snapshot asks for no room.
+        if let Some(path) = (needed == 0).then(|| self.0.limits.disk.take_lent_file()).flatten() {
+            let reused = tasks.blocking(move || writer.reuse(&path).map(|()| writer));
+            writer = reused.await?.map_err(|error| self.failed(error))?;
+        }
         let mut after: Option<Bytes> = None;
         let (mut copied, first_room) = (0, self.0.limits.memory.room_after(0));
         loop {

@@ -28,6 +28,8 @@ pub(crate) struct SnapshotWriter {
     header_with_references: Vec<u8>,
     chunk: ChunkBuilder,
     footer: SnapshotFooter,
+    /// Whether the file has older contents, which may go beyond the snapshot.
+    is_reused: bool,
 }
 
 impl SnapshotWriter {
@@ -58,7 +60,18 @@ impl SnapshotWriter {
             header_with_references: header.encode_as(VERSION_WITH_REFERENCES),
             chunk: ChunkBuilder::default(),
             footer,
+            is_reused: false,
         })
+    }
+
+    /// Moves the file at `path` here, and writes over it instead of taking new blocks. Call it before the first write.
+    pub(super) fn reuse(&mut self, path: &Path) -> io::Result<()> {
+        let temporary = self.dir.join(self.name.temporary());
+        self.disk.move_file(path, &temporary)?;
+        // Whoever finds the old name after a crash would write over the snapshot.
+        self.disk.sync_dir(path.parent().unwrap_or(Path::new("")))?;
+        (self.file, self.is_reused) = (self.disk.open(&temporary, OpenMode::Write)?, true);
+        Ok(())
     }
 
     /// The chunk that is being filled. Call [`settle`](Self::settle) after adding to it.
@@ -122,6 +135,10 @@ impl SnapshotWriter {
         let footer = self.footer.encode(self.incarnation);
         self.slice.extend_from_slice(&footer);
         self.write()?;
+        if self.is_reused {
+            self.file.set_len(self.at)?;
+            self.file.sync_data()?;
+        }
         self.disk.rename(&self.dir.join(self.name.temporary()), &self.dir.join(self.name.file()))?;
         self.disk.sync_dir(&self.dir)?;
         Ok((self.footer, self.at))

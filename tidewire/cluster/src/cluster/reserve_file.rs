@@ -2,7 +2,8 @@
 //!
 //! Refusing writes keeps the site's own log from taking the last byte, but not other programs. Without any free space,
 //! the site could store neither the positions of its readers nor a new start of its log, and so could never trim it.
-//! The file stays until then, because the program that has filled the disk would take that space too.
+//! The file stays until then, because the program that has filled the disk would take that space too. For the same reason,
+//! a snapshot is first written over it.
 //!
 //! A site that lacks the file, such as one that an earlier release has filled, takes that space from its logs when it starts.
 
@@ -71,6 +72,18 @@ impl ReserveFile {
             tracing::info!("the disk is full; removed the reserve file to make room for trimming the logs");
         }
         is_removed
+    }
+
+    /// Offers the file to a partial snapshot, if the disk is so full that it would otherwise be removed.
+    pub(super) fn lend(&self, space: &DiskSpace) {
+        let path = self.root.join(RESERVE_FILE);
+        let length = || self.disk.open(&path, OpenMode::Read)?.len();
+        if space.free().is_some_and(|free| free < self.bytes / 2)
+            && let Ok(bytes) = length()
+        {
+            self.is_complete.store(false, Ordering::Relaxed);
+            space.lend_file(path, bytes);
+        }
     }
 
     /// Creates the file if it is missing and the disk has room for it.

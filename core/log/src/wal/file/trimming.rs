@@ -70,12 +70,16 @@ impl FileStorage {
     fn trim_alone(&self, before: Lsn) -> Result<(), StorageError> {
         let _alone = self.trimming.lock();
         let largest = self.largest_spare(&self.segments.read());
-        let gone = self.forget(before).inspect_err(|_| {
+        let mut gone = self.forget(before).inspect_err(|_| {
             // The disk may be full, so free the spares.
             self.shed_spares(0, largest);
             self.remove_dead();
         })?;
         let forgets = !gone.is_empty();
+        // The blocks that this trim frees may not be available to the next one.
+        if self.limits.disk.is_full() {
+            gone.pop_if(|segment| self.keep_for_next_trim(segment));
+        }
         for segment in gone {
             self.let_go(segment);
         }
@@ -118,6 +122,18 @@ impl FileStorage {
         segments.trimmed.0 += gone.iter().map(|segment| segment.contents.records).sum::<u64>();
         segments.trimmed.1 += gone.iter().map(SegmentIndex::bytes).sum::<u64>();
         Ok(gone)
+    }
+
+    /// Turns a trimmed segment into the space for the next trim point, and returns whether its name is gone.
+    fn keep_for_next_trim(&self, segment: &SegmentIndex) -> bool {
+        let path = self.dir.join(segment.header.number.file_name());
+        // An abandoned write may still reach a file that has no footer.
+        let is_kept = segment.sealed && self.disk.rename(&path, &TrimPoint::prepared_path(&self.dir)).is_ok();
+        if is_kept {
+            // After a failure, the file stays larger until the next trim.
+            let _ = segment.file.set_len(DiskSpace::room_for_a_trim(&self.limits).min(segment.file_bytes));
+        }
+        is_kept
     }
 
     /// Makes a spare of a segment's file, or has it removed.

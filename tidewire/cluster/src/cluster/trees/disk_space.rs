@@ -1,5 +1,6 @@
 //! Watches the free space of a site's disks, trims the logs as soon as it is tight, and reports what holds them.
 
+use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -174,13 +175,9 @@ impl LogRetention {
         self.context.tasks.blocking(measure).await
     }
 
-    /// Gives up the reserve file of a full disk once a log can be trimmed, or if the metadata or a log cannot work without it.
-    async fn release_reserve(&self, volume: &Volume, outlooks: &[LogOutlook]) -> Result<(), Error> {
-        let has_failed = |tree: &Tree| tree.failure().is_some_and(|error| error.is_disk_full());
-        let is_needed = volume.space.take_refused_metadata()
-            || outlooks.iter().any(|outlook| outlook.freed_bytes > 0 || has_failed(&outlook.log.tree));
-        let Some(file) = volume.reserve_file.clone().filter(|_| is_needed) else { return Ok(()) };
-        let free = volume.space.free();
+    /// Removes the reserve file if the disk is completely full.
+    async fn release_reserve(&self, volume: &Volume) -> Result<(), Error> {
+        let (Some(file), free) = (volume.reserve_file.clone(), volume.space.free()) else { return Ok(()) };
         if self.context.tasks.blocking(move || file.release_if_needed(free)).await? {
             self.measure(volume, true).await?;
         }
@@ -190,8 +187,16 @@ impl LogRetention {
     /// Collects the logs that can release space. They take turns, because the reserve has room for one snapshot.
     async fn free(&self, volume: &Volume) -> Result<(), Error> {
         self.measure(volume, false).await?;
-        let (space, outlooks, mut outcome) = (&volume.space, self.outlooks(volume), Ok(()));
-        self.release_reserve(volume, &outlooks).await?;
+        let (space, mut outlooks, mut outcome) = (&volume.space, self.outlooks(volume), Ok(()));
+        // The reserve file stays until something cannot work without its space.
+        let has_failed =
+            |outlook: &LogOutlook| outlook.log.tree.failure().is_some_and(|error| error.is_disk_full());
+        if space.take_refused_metadata() || outlooks.iter().any(has_failed) {
+            self.release_reserve(volume).await?;
+        }
+        // It has room for only one snapshot.
+        outlooks.sort_by_key(|outlook| Reverse(outlook.freed_bytes));
+        let can_trim = outlooks.iter().any(|outlook| outlook.freed_bytes > 0);
         for LogOutlook { log, freed_bytes, covered_bytes, .. } in outlooks {
             // Until writes stop, snapshots have to free about as much as they write.
             let may_snapshot = freed_bytes > covered_bytes
@@ -200,14 +205,24 @@ impl LogRetention {
                 continue;
             }
             let _turn = log.collecting.lock().await;
+            if let Some(file) = volume.reserve_file.clone().filter(|_| space.is_full()) {
+                let space = space.clone();
+                self.context.tasks.blocking(move || file.lend(&space)).await?;
+            }
             let options = PassOptions { dry_run: false, may_snapshot, wal_retention: log.bounds.age() };
             let first = log.tree.bounds().first;
             let collected = gc::collect(&log.tree, &log.registry, options).await;
+            space.take_lent_file();
             // A pass that lacked room for a snapshot may have made that room.
-            if log.tree.bounds().first == first {
+            let has_trimmed = log.tree.bounds().first > first;
+            if !has_trimmed {
                 outcome = outcome.and(collected.map(drop));
             }
-            self.measure(volume, log.tree.bounds().first > first).await?;
+            self.measure(volume, has_trimmed).await?;
+        }
+        // The next pass, which may be an operator's, then has free space.
+        if can_trim {
+            self.release_reserve(volume).await?;
         }
         outcome
     }

@@ -18,7 +18,6 @@ use crate::wal::file::zeros::write_zeros;
 
 const MAGIC: &[u8; 4] = b"TWT1";
 const NAME: &str = "TRIM";
-const PREPARED: &str = "TRIM.tmp";
 
 /// Where a log begins.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,6 +62,10 @@ impl TrimPoint {
         dir.join(NAME)
     }
 
+    pub(crate) fn prepared_path(dir: &Path) -> PathBuf {
+        dir.join("TRIM.tmp")
+    }
+
     /// Reads it, if the log was ever trimmed.
     pub(crate) fn load(
         disk: &dyn Disk,
@@ -97,7 +100,7 @@ impl TrimPoint {
 
     /// Replaces it; durable when it returns. With a [prepared](Self::prepare) file, that takes no free space.
     pub(crate) fn store(&self, disk: &dyn Disk, dir: &Path) -> io::Result<()> {
-        let (prepared, bytes) = (dir.join(PREPARED), self.encode());
+        let (prepared, bytes) = (Self::prepared_path(dir), self.encode());
         let Ok(file) = disk.open(&prepared, OpenMode::Write) else {
             return write_atomically(disk, &Self::path(dir), &bytes);
         };
@@ -113,7 +116,7 @@ impl TrimPoint {
     /// Space that is freed later may never be available again: another program takes it, or ext4 refills the blocks that
     /// it reserves for root.
     pub(crate) fn prepare(disk: &dyn Disk, dir: &Path, bytes: u64) -> io::Result<()> {
-        let path = dir.join(PREPARED);
+        let path = Self::prepared_path(dir);
         let file =
             disk.open(&path, if disk.exists(&path)? { OpenMode::Write } else { OpenMode::CreateNew })?;
         write_zeros(file.as_ref(), file.len()?.min(bytes), bytes)
