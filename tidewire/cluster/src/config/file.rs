@@ -110,6 +110,7 @@ pub(super) fn read<'a>(
     let (tree, mut values) = reader.parse(text)?;
     reader.ignored = ignored_settings::remove_from(&mut values);
     reader.check_root(&tree, &values);
+    drop(tree);
     reader.overlay(environment, &mut values);
     reader.check_required(&values);
     let mut problems = std::mem::take(&mut reader.problems);
