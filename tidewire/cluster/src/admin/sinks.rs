@@ -20,7 +20,7 @@ pub(super) const TREE_OF_SINK: Parameter =
 commands! {
     /// List the sinks
     ListSinks: Get "/v1/admin/sinks", Admin {} -> SinkList, "The sinks, with their state and lag."
-    => |site| SinkList { sinks: site.status().sinks };
+    => |site| SinkList { sinks: site.sink_statuses() };
 
     /// List the settings of the sinks that were added by command
     ListSinkSettings: Get "/v1/admin/sink-settings", Admin {} -> AddedSinks,

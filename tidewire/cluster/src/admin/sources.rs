@@ -13,7 +13,7 @@ commands! {
     /// List the sources
     ListSources: Get "/v1/admin/sources", Admin {} -> SourceList,
         "The sources, with their state, lag and position."
-    => |site| SourceList { sources: site.status().sources };
+    => |site| SourceList { sources: site.sources() };
 
     /// Remove a source
     ///

@@ -13,6 +13,10 @@ const MAX_CERTIFICATE_BYTES: usize = 32 * 1024;
 impl Cluster {
     /// Returns the peers with `dial = "in"` that are not retired, with the most pressing first.
     pub fn edges(&self) -> Vec<EdgeStatus> {
+        // Finding the problems takes a look at every tree.
+        if !self.0.links.has_edge_sites() {
+            return Vec::new();
+        }
         self.listed_edges(&self.0.links.edge_sites(&self.0.links.status()), &self.problems_by_tree())
     }
 

@@ -207,4 +207,9 @@ impl Cluster {
     pub fn sinks_owned_by(&self, site: &str) -> Vec<OwnedSink> {
         self.0.sinks.sinks_owned_by(site)
     }
+
+    #[cfg(feature = "server")]
+    pub(crate) fn sink_statuses(&self) -> Vec<crate::status::SinkStatus> {
+        self.0.sinks.status()
+    }
 }

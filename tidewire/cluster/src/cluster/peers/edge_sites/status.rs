@@ -257,6 +257,10 @@ impl EdgeSites {
 }
 
 impl Links {
+    pub(in crate::cluster) fn has_edge_sites(&self) -> bool {
+        self.state.lock().roll.peers().any(|(_, peer)| peer.dial == Dial::In)
+    }
+
     /// Returns the edge sites if there are too many to give each its own metrics, and otherwise none.
     pub(in crate::cluster) fn unmeasured_sites(&self) -> BTreeSet<String> {
         let roll = &self.state.lock().roll;
