@@ -184,6 +184,11 @@ impl DiskSpace {
     /// Notes that the disk has refused a write for lack of space.
     pub fn note_refusal(&self) {
         self.has_refused.store(true, Relaxed);
+        self.wake_watcher();
+    }
+
+    /// Ends the current wait of [`tightened`](Self::tightened).
+    pub(crate) fn wake_watcher(&self) {
         if self.free().is_some() {
             self.tightened.notify_one();
         }
@@ -315,7 +320,7 @@ impl DiskSpace {
         self.is_tight.load(Relaxed)
     }
 
-    /// Waits until a write has found that space is tight.
+    /// Waits until a write has found that space is tight, or a log has its first segment to trim.
     pub async fn tightened(&self) {
         self.tightened.notified().await;
     }

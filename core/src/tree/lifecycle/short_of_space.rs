@@ -74,6 +74,16 @@ impl Tree {
         (bytes, bytes.saturating_sub(covered))
     }
 
+    /// Takes the space that a first snapshot needs in addition to its file, once the log has a segment to trim. Blocks.
+    #[doc(hidden)]
+    pub fn prepare_first_snapshot(&self) {
+        let bounds = self.bounds();
+        if self.last_snapshot().is_none() && self.bounds_after_trim(bounds.next).first > bounds.first {
+            // The next call tries again.
+            let _ = self.0.snapshots.create_dir();
+        }
+    }
+
     /// Moves the checkpoint toward `wanted` without a full snapshot, if the disk has no room for one. Returns whether
     /// that frees a segment.
     pub(crate) async fn advance_checkpoint_without_room(&self, wanted: Lsn) -> Result<bool, Error> {

@@ -231,6 +231,11 @@ impl Snapshots {
         SnapshotWriter::create(self.disk.clone(), &self.dir, header, chunk_bytes)
     }
 
+    /// Creates the directory ahead of the first snapshot, because that takes a block too. Blocks.
+    pub(in crate::tree) fn create_dir(&self) -> io::Result<()> {
+        self.disk.create_dir_all(&self.dir)
+    }
+
     /// Records a finished snapshot that waits for the site's store. Removes the previous one if that was never confirmed.
     /// Blocks.
     pub(super) fn set_unconfirmed(&self, number: u64) {

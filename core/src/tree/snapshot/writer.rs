@@ -68,7 +68,7 @@ impl SnapshotWriter {
     pub(super) fn reuse(&mut self, path: &Path) -> io::Result<()> {
         let temporary = self.dir.join(self.name.temporary());
         self.disk.move_file(path, &temporary)?;
-        // Whoever finds the old name after a crash would write over the snapshot.
+        // If the old name came back after a crash, the site would write over the snapshot.
         self.disk.sync_dir(path.parent().unwrap_or(Path::new("")))?;
         (self.file, self.is_reused) = (self.disk.open(&temporary, OpenMode::Write)?, true);
         Ok(())

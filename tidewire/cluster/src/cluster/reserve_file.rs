@@ -121,7 +121,8 @@ impl ReserveFile {
             // A network file system may refuse only now.
             file.sync_data().inspect_err(|_| written = 0)
         });
-        let _ = self.disk.remove(&path);
+        // Its space may not be free before the removal is durable.
+        let _ = self.disk.remove(&path).and_then(|()| self.disk.sync_dir(&self.root));
         matches!(outcome.err()?.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
             .then_some(written)
     }

@@ -227,6 +227,10 @@ impl FileStorage {
             self.add_segment(epoch)?;
             self.seal(full);
             self.prepare_next_trim();
+            // The tree prepares for its first snapshot too.
+            if full == SegmentNumber(1) {
+                self.limits.disk.wake_watcher();
+            }
         }
         let mut segments = self.segments.write();
         if segments.epoch != epoch {

@@ -155,12 +155,12 @@ impl LogRetention {
     }
 
     async fn measure(&self, volume: &Volume, has_freed: bool) -> Result<(), Error> {
-        let mut needs = DiskNeeds::default();
-        for tree in self.trees_on(volume) {
+        let (mut needs, trees) = (DiskNeeds::default(), Vec::from_iter(self.trees_on(volume)));
+        for tree in &trees {
             let (snapshot, uncovered) = tree.snapshot_needs();
             needs.snapshot = needs.snapshot.max(snapshot);
             needs.uncovered_snapshot = needs.uncovered_snapshot.max(uncovered);
-            needs.logs += if self.has_log_in_files(&tree) { tree.bounds().retained_bytes } else { 0 };
+            needs.logs += if self.has_log_in_files(tree) { tree.bounds().retained_bytes } else { 0 };
         }
         let (disk, limits) = (self.context.disk.clone(), self.context.limits.clone());
         let (Volume { id, space, reserve_file }, dirs) = (volume.clone(), self.dirs_on(volume));
@@ -170,7 +170,10 @@ impl LogRetention {
             space.watch(move || disk.available(existing_dir(disk.as_ref(), id, &dirs)?).ok().flatten());
             reserve_file.iter().for_each(|file| file.verify(&space, has_freed));
             space.update(needs, &limits);
-            reserve_file.iter().for_each(|file| file.restore(&space));
+            if let Some(file) = reserve_file {
+                file.restore(&space);
+                trees.iter().filter(|_| space.free().is_some()).for_each(Tree::prepare_first_snapshot);
+            }
         };
         self.context.tasks.blocking(measure).await
     }
@@ -196,7 +199,9 @@ impl LogRetention {
         }
         // It has room for only one snapshot.
         outlooks.sort_by_key(|outlook| Reverse(outlook.freed_bytes));
-        let can_trim = outlooks.iter().any(|outlook| outlook.freed_bytes > 0);
+        let awaits_operator =
+            |outlook: &LogOutlook| outlook.freed_bytes > 0 && self.is_collector_off(&outlook.log.tree);
+        let awaits_operator = outlooks.iter().any(awaits_operator);
         for LogOutlook { log, freed_bytes, covered_bytes, .. } in outlooks {
             // Until writes stop, snapshots have to free about as much as they write.
             let may_snapshot = freed_bytes > covered_bytes
@@ -221,7 +226,7 @@ impl LogRetention {
             self.measure(volume, has_trimmed).await?;
         }
         // The next pass, which may be an operator's, then has free space.
-        if can_trim {
+        if outcome.is_err() || awaits_operator {
             self.release_reserve(volume).await?;
         }
         outcome
