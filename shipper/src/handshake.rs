@@ -223,6 +223,7 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
             now: request.now,
             replaces: false,
             resume_token: request.resume_token,
+            range_bytes: request.range_bytes,
             origins: request.origins.into_iter().map(OriginTag::new).collect(),
         }),
     })

@@ -5,7 +5,7 @@
 //! session ends after the seed, and the next one resumes from the recorded position.
 //!
 //! If the peer has kept a part of an interrupted seed, the shipper sends only the rest, and retains the log from that
-//! seed's position.
+//! seed's position. If it has most of the tree, the shipper first waits for its sums, and leaves out the rows that match.
 
 mod pace;
 mod waiting;
@@ -48,6 +48,8 @@ pub(crate) struct SeedTerms {
     pub(crate) origins: Vec<OriginTag>,
     /// The place at which the peer can resume an interrupted seed from this site, or empty.
     pub(crate) resume_token: Bytes,
+    /// The average size of the ranges if the peer takes a seed by difference, or 0.
+    pub(crate) range_bytes: u32,
 }
 
 impl SeedTerms {
@@ -65,6 +67,9 @@ struct SeedWindow {
     line: Line,
     /// How far the peer says that it is with merging the seed.
     import_progress: Option<u64>,
+    /// Whether the peer has yet to send the last sums for a seed by difference, and how many frames of them it has sent.
+    awaits_sums: bool,
+    frames_of_sums: u64,
     sent: u64,
     acknowledged: u64,
     whole: bool,
@@ -74,11 +79,22 @@ struct SeedWindow {
 impl SeedWindow {
     fn new(number: u64, bound: u64, line: Line) -> Self {
         let heard_at = Instant::now();
-        Self { number, bound, line, import_progress: None, sent: 0, acknowledged: 0, whole: false, heard_at }
+        Self {
+            number,
+            bound,
+            line,
+            import_progress: None,
+            awaits_sums: false,
+            frames_of_sums: 0,
+            sent: 0,
+            acknowledged: 0,
+            whole: false,
+            heard_at,
+        }
     }
 
     fn has_room(&self) -> bool {
-        !self.whole && self.sent - self.acknowledged < self.bound && self.line.has_room()
+        !self.awaits_sums && !self.whole && self.sent - self.acknowledged < self.bound && self.line.has_room()
     }
 
     /// Returns a number that grows with every byte that is sent or acknowledged. It is the maximum once the peer has
@@ -87,7 +103,7 @@ impl SeedWindow {
         if self.whole && self.acknowledged == self.sent {
             return u64::MAX;
         }
-        resumed_bytes.saturating_mul(2).saturating_add(self.sent + self.acknowledged)
+        resumed_bytes.saturating_mul(2).saturating_add(self.frames_of_sums + self.sent + self.acknowledged)
     }
 
     /// Restarts the wait for the peer unless it owes an acknowledgement already. Call this before sending a frame.
@@ -125,6 +141,16 @@ impl SeedWindow {
         self.whole = true;
         let end = wire::SnapshotEnd { bytes: self.sent, finished_at: finished_at.get() };
         Frame::new(self.number, Body::SnapshotEnd(end))
+    }
+
+    /// Passes the sums in a frame on to `seed`, if they are awaited. Returns the answer, which lets the peer send more.
+    fn take_sums(&mut self, frame: &Frame, seed: &mut dyn SeedReader) -> Option<Frame> {
+        let Some(Body::Ack(wire::Ack { sums: Some(sums), .. })) = &frame.body else { return None };
+        (self.awaits_sums && frame.session == self.number).then(|| {
+            seed.add_sums(&sums.sums);
+            (self.awaits_sums, self.frames_of_sums) = (!sums.is_last, self.frames_of_sums + 1);
+            Frame::new(self.number, Body::SnapshotChunk(wire::SnapshotChunk::default()))
+        })
     }
 
     /// Processes a frame from the peer. Returns `true` once the peer has imported the seed.
@@ -217,10 +243,12 @@ impl Shipper {
         let mut pace = SeedPace::new(self.config.settings.rate.clone(), Instant::now());
         let Link { sender, mut receiver, .. } = link;
         let mut outbox = Outbox::new(sender);
-        let dropped = if is_release_0_3(welcomed) { without_notes(seed.dropped()) } else { seed.dropped() };
-        let begin = wire::SnapshotBegin::of(seed.origins(), dropped, log.has_feature(Feature::CrossTree));
-        let replaces = welcomed.snapshot.as_ref().is_some_and(|terms| terms.replaces);
-        outbox.push(flow.begin(seed, wire::SnapshotBegin { resume_token: token, replaces, ..begin }));
+        let begin = describe_seed(seed, token, welcomed, log.as_ref());
+        if begin.range_bytes > 0 {
+            seed.begin_difference(begin.range_bytes).await?;
+            (flow.awaits_sums, flow.heard_at) = (true, Instant::now());
+        }
+        outbox.push(flow.begin(seed, begin));
         tracing::info!(%tree, %peer, session = %welcomed.session, position = %seed.position(), resumed_bytes,
             "sending a snapshot");
         let link_error = |error: LinkError| ShipError::Link { peer: peer.clone(), error };
@@ -254,6 +282,7 @@ impl Shipper {
                         let reason = "the stream ended in the middle of a snapshot".to_owned();
                         return Err(ShipError::Ended { peer, reason });
                     };
+                    flow.take_sums(&frame, seed).into_iter().for_each(|answer| outbox.push(answer));
                     if flow.receive(frame, &peer, Instant::now())? {
                         break;
                     }
@@ -269,6 +298,18 @@ impl Shipper {
         tracing::info!(%tree, %peer, bytes = flow.sent, "the peer has imported the snapshot");
         Ok(())
     }
+}
+
+fn describe_seed(
+    seed: &dyn SeedReader,
+    resume_token: Bytes,
+    welcomed: &PeerWelcome,
+    log: &dyn LogView,
+) -> wire::SnapshotBegin {
+    let dropped = if is_release_0_3(welcomed) { without_notes(seed.dropped()) } else { seed.dropped() };
+    let begin = wire::SnapshotBegin::of(seed.origins(), dropped, log.has_feature(Feature::CrossTree));
+    let SeedTerms { replaces, range_bytes, .. } = welcomed.snapshot.clone().unwrap_or_default();
+    wire::SnapshotBegin { resume_token, replaces, range_bytes, ..begin }
 }
 
 /// Returns whether the peer runs release 0.3, which is possible behind a mailbox.

@@ -172,6 +172,7 @@ async fn open(link: Link, opener: Opener, admission: Admission, server: &ServerI
         announcements,
         last_writes,
         seed_limits: server.seed_limits(peer),
+        may_get_sums: server.may_get_sums(peer),
         awaits_seed: lists(&welcome.capabilities, wire::SEEDING),
         receipts: Receipts::new(lists(&welcome.capabilities, wire::RECEIPTS), opened_at),
         pace: FrontierPace::new(now.progress.frontier.clone(), opened_at),
@@ -282,6 +283,8 @@ pub(crate) struct Running {
     pub(super) awaits_seed: bool,
     /// Set if the peer is an edge site.
     pub(super) seed_limits: Option<super::seeding::SeedLimits>,
+    /// Whether the peer may send a seed by difference.
+    pub(super) may_get_sums: bool,
     pub(super) receipts: Receipts,
     pace: FrontierPace,
 }

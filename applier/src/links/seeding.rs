@@ -7,9 +7,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use bytes::Bytes;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, Hlc, Incarnation, OriginTag, TreeName, TreeTag};
-use tidewire_core::transport::wire::{self, frame::Body};
+use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::tree::{Feature, Imported, LateRows, ResumePoint, SeedScope, Staging};
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -23,7 +24,7 @@ use crate::protocol::pause::{Pause, PauseKind};
 use crate::protocol::receipts::KEEP_ALIVE;
 use crate::protocol::refusal::{Refusal, RefusalKind};
 use crate::protocol::seed_front::SeedFront;
-use crate::protocol::session::Event;
+use crate::protocol::session::{Event, malformed};
 
 /// A peer that sends no seed data for this long is considered dead, and another peer may seed the tree.
 const SILENCE: Duration = Duration::from_secs(30);
@@ -31,6 +32,9 @@ const SILENCE: Duration = Duration::from_secs(30);
 const REPEAT: Duration = Duration::from_secs(5);
 /// The number of bytes between acknowledgements for a sender without receipts.
 const ACK_BYTES: u64 = 1024 * 1024;
+/// The most bytes of sums in one frame, and the most frames that await an answer. More would block a slow line.
+const SUMS_BYTES: usize = 4 * 1024;
+const UNANSWERED_SUMS: usize = 4;
 /// How often a long seed logs its progress.
 const LOG_EVERY: Duration = Duration::from_secs(5);
 /// How long a new session waits for the one that it replaces to store its seed, and how often it checks.
@@ -49,16 +53,18 @@ pub(super) async fn await_replaced_seed(applier: &Applier, peer: &ClusterId) {
 /// The seed that one tree is receiving from one peer; the status shows it as long as this lives.
 pub(crate) struct Seeding {
     applier: Applier,
+    /// The size of the sums that were sent. They count as progress too.
+    sums_bytes: u64,
 }
 
 impl Seeding {
     fn begin(applier: &Applier, peer: &ClusterId, bytes: u64) -> Self {
         applier.show_seed(Some((peer.clone(), bytes)));
-        Self { applier: applier.clone() }
+        Self { applier: applier.clone(), sums_bytes: 0 }
     }
 
     fn show(&self, peer: &ClusterId, bytes: u64) {
-        self.applier.show_seed(Some((peer.clone(), bytes)));
+        self.applier.show_seed(Some((peer.clone(), bytes + self.sums_bytes)));
     }
 }
 
@@ -81,7 +87,7 @@ impl ServerInner {
         if !applier.target().takes_seeds() || applier.seed().is_some() {
             return None;
         }
-        let wish = applier.target().seed_wish();
+        let (wish, range_bytes) = (applier.target().seed_wish(), applier.target().seed_range_bytes());
         let progress = applier.target().progress();
         let fills_gap = applier.overdue(&progress).seed_from.contains(&caller.peer);
         let state = self.state.lock();
@@ -111,11 +117,21 @@ impl ServerInner {
         let resumes = caller.capabilities.iter().any(|capability| capability == wire::RESUME);
         let partial = applier.target().partial_seed().filter(|seed| resumes && seed.sender == caller.peer);
         let resume_token = partial.map(|seed| seed.point.token).unwrap_or_default();
-        Some(wire::SnapshotRequest { now: now || fills_gap, origins: origins.collect(), resume_token })
+        let range_bytes = if state.rights.may_get_sums(&caller.peer) { range_bytes } else { 0 };
+        Some(wire::SnapshotRequest {
+            now: now || fills_gap,
+            origins: origins.collect(),
+            resume_token,
+            range_bytes,
+        })
     }
 }
 
 impl ServerInner {
+    pub(crate) fn may_get_sums(&self, peer: &ClusterId) -> bool {
+        self.state.lock().rights.may_get_sums(peer)
+    }
+
     /// Returns the limits of a seed from a peer that may forward no writes.
     pub(crate) fn seed_limits(&self, peer: &ClusterId) -> Option<SeedLimits> {
         let state = self.state.lock();
@@ -178,6 +194,9 @@ impl Running {
     async fn receive_seed(&mut self, mut front: SeedFront) -> Result<(), End> {
         let (applier, peer) = (self.applier.clone(), self.port.peer.clone());
         let tree = applier.identity().tree.clone();
+        if front.range_bytes > 0 && !self.may_get_sums {
+            return Err(End::Here(Ending::Refused(malformed("a snapshot by difference was not offered"))));
+        }
         let scope = match self.seed_limits.take() {
             Some(SeedLimits { origins, trees }) => {
                 front.partners.trees.retain(|tree| trees.as_ref().is_none_or(|trees| trees.contains(tree)));
@@ -190,53 +209,98 @@ impl Running {
         };
         let mut staging = applier.stage(&peer, &front, scope).await.map_err(|error| refused(&error))?;
         let resumed_bytes = staging.bytes();
-        let seeding = Seeding::begin(&applier, &peer, resumed_bytes);
+        let mut seeding = Seeding::begin(&applier, &peer, resumed_bytes);
         tracing::info!(%tree, %peer, resumed_bytes, "receiving a snapshot");
         let mut partners = front.partners;
-        match self.receive_chunks(staging.as_mut(), &seeding, &tree).await {
-            // What the peer has said about the partner trees may be older than the seed. Once they have its writes up to
-            // this HLC, they also know which writes of other sites it had.
-            Ok(finished_at) => _ = partners.partially_seeded.raise(peer.tag(), finished_at),
+        let transfer = async {
+            if front.range_bytes > 0 {
+                self.send_sums(staging.as_mut(), front.range_bytes, &mut seeding).await?;
+            }
+            self.receive_chunks(staging.as_mut(), &seeding, &tree).await
+        };
+        let (finished_at, received) = match transfer.await {
+            Ok(end) => end,
             Err(end) => {
                 staging.suspend().await;
                 return Err(end);
             }
-        }
+        };
+        // What the peer has said about the partner trees may be older than the seed. Once they have its writes up to
+        // this HLC, they also know which writes of other sites it had.
+        partners.partially_seeded.raise(peer.tag(), finished_at);
         staging.partners(partners);
-        self.import(staging, resumed_bytes, &tree, &peer).await
+        self.import(staging, received, &tree, &peer).await
     }
 
-    /// Stages the chunks up to the end of the seed, and returns the HLC at which the peer finished it. Acknowledgements
-    /// count only the bytes of this session.
+    /// Tells the peer which rows the tree has, so that it can leave them out.
+    async fn send_sums(
+        &mut self,
+        staging: &mut dyn Staging,
+        range_bytes: u32,
+        seeding: &mut Seeding,
+    ) -> Result<(), End> {
+        staging.begin_difference(range_bytes).await;
+        let (mut unsent, mut unanswered, mut is_last) = (Bytes::new(), 0, false);
+        while !is_last || unanswered > 0 {
+            if is_last || unanswered == UNANSWERED_SUMS {
+                let frame = self.next_seed_frame().await?;
+                match frame.body {
+                    Some(Body::SnapshotChunk(chunk)) if chunk.bytes.is_empty() => unanswered -= 1,
+                    Some(Body::Goodbye(wire::Goodbye { reason, .. })) => return Err(End::There(reason)),
+                    _ => return Err(End::Here(Ending::Refused(malformed("expected an answer to the sums")))),
+                }
+                continue;
+            }
+            if unsent.is_empty() {
+                let next = staging.next_sums().await.map_err(|error| refused(&error))?;
+                (is_last, unsent) = (next.is_none(), next.unwrap_or_default());
+            }
+            // Even a frame without sums shows that this site is at work.
+            let sums = unsent.split_to(unsent.len().min(SUMS_BYTES));
+            seeding.sums_bytes += sums.len() as u64;
+            seeding.show(&self.port.peer, staging.bytes());
+            self.send(self.session.seed_sums(wire::RangeSums { sums, is_last })).await?;
+            unanswered += 1;
+        }
+        Ok(())
+    }
+
+    /// Waits for the next frame of a seed.
+    async fn next_seed_frame(&mut self) -> Result<Frame, End> {
+        let silence = self.port.extended(SILENCE);
+        let silent_at = Instant::now() + silence;
+        let frame = loop {
+            self.check_epoch()?;
+            tokio::select! { biased;
+                () = self.stop.cancelled() => return Err(SHUTTING_DOWN),
+                ending = self.port.ended() => return Err(End::Here(ending)),
+                // The session ends with the seed, so only the view's epoch still matters.
+                () = self.view.changed() => {
+                    self.view.mark_seen();
+                }
+                frame = self.receiver.receive() => break frame,
+                () = sleep_until(silent_at) => {
+                    return Err(End::There(format!("received no snapshot data for {} s", silence.as_secs())));
+                }
+            }
+        };
+        self.slot.heard();
+        let closed = || End::There("the peer closed the link in the middle of a snapshot".to_owned());
+        frame.ok().flatten().ok_or_else(closed)
+    }
+
+    /// Stages the chunks up to the end of the seed, and returns the HLC at which the peer finished it and the number of
+    /// bytes received. Acknowledgements count only those.
     async fn receive_chunks(
         &mut self,
         staging: &mut dyn Staging,
         seeding: &Seeding,
         tree: &TreeName,
-    ) -> Result<Hlc, End> {
-        let (peer, resumed_bytes) = (self.port.peer.clone(), staging.bytes());
-        let silence = self.port.extended(SILENCE);
-        let (mut heard, mut logged_at) = (Instant::now(), Instant::now());
+    ) -> Result<(Hlc, u64), End> {
+        let (peer, mut received) = (self.port.peer.clone(), 0);
+        let mut logged_at = Instant::now();
         let finished_at = loop {
-            self.check_epoch()?;
-            let frame = tokio::select! { biased;
-                () = self.stop.cancelled() => return Err(SHUTTING_DOWN),
-                ending = self.port.ended() => return Err(End::Here(ending)),
-                () = self.view.changed() => {
-                    // The session ends with the seed, so only the view's epoch still matters.
-                    self.view.mark_seen();
-                    continue;
-                }
-                frame = self.receiver.receive() => frame,
-                () = sleep_until(heard + silence) => {
-                    return Err(End::There(format!("received no snapshot data for {} s", silence.as_secs())));
-                }
-            };
-            heard = Instant::now();
-            self.slot.heard();
-            let Ok(Some(frame)) = frame else {
-                return Err(End::There("the peer closed the link in the middle of a snapshot".to_owned()));
-            };
+            let frame = self.next_seed_frame().await?;
             let point = match &frame.body {
                 Some(Body::SnapshotChunk(chunk)) if !chunk.resume_token.is_empty() => {
                     Some(ResumePoint { bytes: chunk.resume_at, token: chunk.resume_token.clone() })
@@ -249,10 +313,10 @@ impl Running {
                     if let Some(point) = point {
                         staging.note_resume_point(point);
                     }
+                    received += piece.len() as u64;
                     staging.write(piece).await.map_err(|error| refused(&error))?;
                     seeding.show(&peer, staging.bytes());
                     self.log_progress(tree, &peer, staging.bytes(), &mut logged_at);
-                    let received = staging.bytes() - resumed_bytes;
                     if self.receipts.is_agreed
                         || self.receipts.sent_at.elapsed() >= KEEP_ALIVE
                         || received >= self.session.seed_acknowledged() + ACK_BYTES
@@ -265,7 +329,7 @@ impl Running {
                 _ => {}
             }
         };
-        self.acknowledge_seed(staging.bytes() - resumed_bytes).await.map(|()| finished_at)
+        self.acknowledge_seed(received).await.map(|()| (finished_at, received))
     }
 
     fn log_progress(&self, tree: &TreeName, peer: &ClusterId, bytes: u64, logged_at: &mut Instant) {
@@ -279,12 +343,12 @@ impl Running {
     async fn import(
         &mut self,
         staging: Box<dyn Staging>,
-        resumed_bytes: u64,
+        received: u64,
         tree: &TreeName,
         peer: &ClusterId,
     ) -> Result<(), End> {
         let bytes = staging.bytes();
-        tracing::info!(%tree, %peer, bytes, "received a complete snapshot; merging it into the tree");
+        tracing::info!(%tree, %peer, bytes, received, "received a complete snapshot; merging it into the tree");
         let applier = self.applier.clone();
         let mut answer = applier
             .schedule_exclusive(Work::Import(staging, Some(self.port.clone())))
@@ -296,7 +360,7 @@ impl Running {
                 () = self.stop.cancelled() => return Err(SHUTTING_DOWN),
                 ending = self.port.ended() => return Err(End::Here(ending)),
                 answer = &mut answer => break answer,
-                () = sleep_until(again) => self.acknowledge_seed(bytes - resumed_bytes).await?,
+                () = sleep_until(again) => self.acknowledge_seed(received).await?,
             }
         };
         match imported {

@@ -21,11 +21,13 @@ pub struct PeerRights {
     /// The trees that the peer may write to, or `None` for all trees. Its writes to other trees are refused on every
     /// link.
     pub writes: Option<BTreeSet<TreeName>>,
+    /// Whether the peer may read every key of the trees that it writes.
+    pub reads_all: bool,
 }
 
 impl Default for PeerRights {
     fn default() -> Self {
-        Self { accept_forwarded: true, is_edge_site: false, writes: None }
+        Self { accept_forwarded: true, is_edge_site: false, writes: None, reads_all: true }
     }
 }
 
@@ -99,6 +101,11 @@ impl Rights {
         is_unfit.then(|| format!("{peer} may send only its own writes (accept_forwarded)"))
     }
 
+    /// Returns whether a peer may get the sums for a seed by difference, with which it could test guesses about any row.
+    pub(crate) fn may_get_sums(&self, peer: &ClusterId) -> bool {
+        self.peers.get(peer).is_none_or(|rights| rights.reads_all && !rights.is_edge_site)
+    }
+
     /// If a peer's seeds are limited to its own writes, returns the trees that it may write. `Some(None)` stands for all.
     pub(crate) fn seeded_trees(&self, peer: &ClusterId) -> Option<Option<BTreeSet<TreeTag>>> {
         let rights = self.peers.get(peer).filter(|rights| rights.is_edge_site && !rights.accept_forwarded)?;
@@ -134,5 +141,16 @@ mod tests {
         assert_eq!(Vec::from_iter(rights.restricted()), [(&c, &[users].into())]);
         rights.forget(&c);
         assert_eq!(rights.restricted().count(), 0);
+    }
+
+    #[test]
+    fn only_a_peer_that_may_read_everything_gets_sums() {
+        let (peer, mut rights) = (ClusterId::new("b").expect("a name"), Rights::default());
+        for (reads_all, is_edge_site, gets_sums) in
+            [(true, false, true), (false, false, false), (true, true, false)]
+        {
+            rights.set(&peer, PeerRights { reads_all, is_edge_site, ..PeerRights::default() });
+            assert_eq!(rights.may_get_sums(&peer), gets_sums);
+        }
     }
 }

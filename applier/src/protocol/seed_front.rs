@@ -23,6 +23,8 @@ pub(crate) struct SeedFront {
     pub(crate) partners: SeedPartners,
     /// The token of the interrupted seed that this one continues, or empty.
     pub(crate) resume_token: Bytes,
+    /// The average size of the ranges of a seed by difference, or 0.
+    pub(crate) range_bytes: u32,
 }
 
 impl SeedFront {
@@ -51,6 +53,7 @@ impl SeedFront {
             replaces: begin.replaces,
             partners,
             resume_token,
+            range_bytes: begin.range_bytes,
         })
     }
 }

@@ -261,6 +261,11 @@ impl Session {
         self.frame(Body::Ack(ack))
     }
 
+    /// Returns the frame with the next sums for a seed by difference.
+    pub(crate) fn seed_sums(&self, sums: wire::RangeSums) -> Frame {
+        self.frame(Body::Ack(wire::Ack { sums: Some(sums), ..wire::Ack::default() }))
+    }
+
     fn receive_part(&mut self, part: wire::Page, skew: Skew<'_>) -> Result<Event, Refusal> {
         let name = self.check_origin(part.origin, part.incarnation)?.clone();
         let beyond = match part.tails.as_slice() {
@@ -456,7 +461,7 @@ fn check_skew(origin: &ClusterId, closed: Hlc, skew: Skew<'_>) -> Result<(), Ref
     Err(Refusal::new(RefusalKind::ClockSkew, detail))
 }
 
-pub(super) fn malformed(what: impl std::fmt::Display) -> Refusal {
+pub(crate) fn malformed(what: impl std::fmt::Display) -> Refusal {
     Refusal::new(
         RefusalKind::Malformed,
         format!("{what}; upgrade the older of the two sites, or report a bug"),

@@ -223,6 +223,9 @@ pub struct SnapshotRequest {
     /// The resume_token of the last chunk that the applier has kept of an interrupted snapshot from this shipper, or empty.
     #[prost(bytes = "bytes", tag = "3")]
     pub resume_token: ::prost::bytes::Bytes,
+    /// If not 0, the applier can take a snapshot by difference, with ranges of this average size.
+    #[prost(uint32, tag = "4")]
+    pub range_bytes: u32,
 }
 /// Starts a snapshot of all data that the shipper has applied, from every origin. The shipper retains its log from the
 /// snapshot's position onward.
@@ -253,6 +256,10 @@ pub struct SnapshotBegin {
     /// "replace" in the Welcome.
     #[prost(bool, tag = "7")]
     pub replaces: bool,
+    /// The value from the SnapshotRequest for a snapshot by difference, or 0. The shipper then waits for the applier's sums,
+    /// and the chunks carry records instead of the snapshot's own bytes (docs/internals/format.md, seeds by difference).
+    #[prost(uint32, tag = "8")]
+    pub range_bytes: u32,
 }
 /// A piece of a snapshot. Together, the pieces form a snapshot file (docs/internals/format.md) of the shipper with the number 0.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -490,6 +497,19 @@ pub struct Ack {
     /// origins that it can forward.
     #[prost(fixed64, repeated, tag = "9")]
     pub wanted: ::prost::alloc::vec::Vec<u64>,
+    /// Set in the first Acks of a snapshot by difference.
+    #[prost(message, optional, tag = "10")]
+    pub sums: ::core::option::Option<RangeSums>,
+}
+/// The next sums of the ranges of rows that an applier has.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RangeSums {
+    /// 8 bytes for each range, in key order.
+    #[prost(bytes = "bytes", tag = "1")]
+    pub sums: ::prost::bytes::Bytes,
+    /// Whether there are no more.
+    #[prost(bool, tag = "2")]
+    pub is_last: bool,
 }
 /// The reports that have changed since the session's last Reports frame, or all of them at the start of a session. A
 /// shipper sends none during a snapshot, and ignores those that it receives then.

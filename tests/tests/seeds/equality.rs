@@ -2,25 +2,13 @@
 
 use tidewire_cluster::Tree;
 use tidewire_core::record::Interest;
-use tidewire_core::tree::{ApplyTarget, LogView, SeedReader, Staging};
+use tidewire_core::tree::{ApplyTarget, LogView};
 use tidewire_tests::{World, seeds, virtual_time};
 
-use super::{RECEIVER, SECOND, SENDER, noise};
+use super::{RECEIVER, SECOND, SENDER, noise, transfer};
 
 const WHOLE: usize = 2;
 const KEYS: u64 = 120;
-
-/// Passes on up to `pieces` pieces. Returns whether the seed is complete.
-async fn transfer(reader: &mut dyn SeedReader, staging: &mut dyn Staging, pieces: u64) -> bool {
-    for _ in 0..pieces {
-        let Some(piece) = reader.next().await.unwrap() else { return true };
-        if let Some(point) = reader.take_resume_point() {
-            staging.note_resume_point(point);
-        }
-        staging.write(piece).await.unwrap();
-    }
-    false
-}
 
 /// Changes keys before and after the place that the seed has reached.
 async fn change(world: &World, tree: &Tree) {

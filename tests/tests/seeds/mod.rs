@@ -1,6 +1,7 @@
 //! What a site sends in seeds: batches stay whole, interrupted seeds resume, and a restricted peer sees no other keys.
 
 mod breaks;
+mod differences;
 mod equality;
 mod lost_values;
 mod model;
@@ -10,6 +11,7 @@ mod whole_batches;
 
 use std::time::Duration;
 
+use tidewire_core::tree::{SeedReader, Staging};
 use tidewire_tests::World;
 use tokio::time::sleep;
 
@@ -78,6 +80,18 @@ async fn interrupt(world: &mut World, kind: Break, totals: &mut Totals) {
             world.start(at).await;
         }
     }
+}
+
+/// Passes on up to `pieces` pieces. Returns whether the seed is complete.
+async fn transfer(reader: &mut dyn SeedReader, staging: &mut dyn Staging, pieces: u64) -> bool {
+    for _ in 0..pieces {
+        let Some(piece) = reader.next().await.unwrap() else { return true };
+        if let Some(point) = reader.take_resume_point() {
+            staging.note_resume_point(point);
+        }
+        staging.write(piece).await.unwrap();
+    }
+    false
 }
 
 /// Lets only `window` bytes travel at a time, so that a seed takes long enough to be interrupted.

@@ -132,6 +132,15 @@ pub trait SeedReader: Send {
         None
     }
 
+    /// Makes this a seed by difference, with ranges of this average size. Call it before the first piece.
+    ///
+    /// # Errors
+    /// Fails like [`next`](Self::next).
+    async fn begin_difference(&mut self, range_bytes: u32) -> Result<(), Error>;
+
+    /// Takes a result of the receiver's [`Staging::next_sums`]. Pass all of them on, in order, before the first piece.
+    fn add_sums(&mut self, sums: &[u8]);
+
     /// Returns the next piece of at most [`SEED_PIECE_BYTES`], or `None` after the last piece.
     ///
     /// This method is not cancel-safe. The reader is unusable after a cancelled call.
@@ -164,6 +173,17 @@ pub trait Staging: Send {
     /// [`import`](Self::import) as soon as the first bytes show that the seed cannot be imported.
     async fn write(&mut self, piece: Bytes) -> Result<(), Error>;
 
+    /// Prepares for a seed by difference, with ranges of this average size. Call it before the first piece.
+    async fn begin_difference(&mut self, range_bytes: u32);
+
+    /// Returns the next sums of the rows that the tree had then, or `None` after the last. The result may be empty.
+    ///
+    /// This method is not cancel-safe.
+    ///
+    /// # Errors
+    /// Fails if the rows cannot be stored. The tree then asks for a whole seed.
+    async fn next_sums(&mut self) -> Result<Option<Bytes>, Error>;
+
     /// Receives the list from [`SeedReader::dropped`], so that the import keeps the local copies of those writes.
     ///
     /// Call it before the import. The default implementation ignores the list.
@@ -189,7 +209,7 @@ pub trait Staging: Send {
     /// Stores the buffered bytes of an interrupted seed, so that they need not be sent again.
     async fn suspend(&mut self) {}
 
-    /// Returns the number of bytes received so far, including those of earlier sessions.
+    /// Returns the number of bytes of the whole seed that are here so far, including those of earlier sessions.
     fn bytes(&self) -> u64;
 
     /// Merges the complete seed into the tree, and returns when the result is durable.

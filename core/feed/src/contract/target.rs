@@ -228,6 +228,11 @@ pub trait ApplyTarget: Send + Sync + 'static {
         Err(Error::new(ErrorKind::Refused, "this target does not accept seeds"))
     }
 
+    /// Returns the average size of the ranges for a seed by difference, or 0 if the target needs a whole seed.
+    fn seed_range_bytes(&self) -> u32 {
+        0
+    }
+
     /// Returns a number that rises while the seed that is being received is merged, and is 0 before that.
     fn import_progress(&self) -> u64 {
         0

@@ -162,6 +162,10 @@ impl ApplyTarget for Tree {
         self.upgrades().adopt_feature(feature).await
     }
 
+    fn seed_range_bytes(&self) -> u32 {
+        self.seeds().range_bytes()
+    }
+
     fn import_progress(&self) -> u64 {
         self.0.seeds.import_progress()
     }

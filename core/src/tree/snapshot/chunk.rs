@@ -251,7 +251,6 @@ pub(in crate::tree) struct Chunk {
 
 impl Chunk {
     /// Verifies and decompresses a chunk, replacing the current entries. On error, no entries remain.
-    #[cfg(any(test, feature = "test-util"))]
     pub(in crate::tree) fn parse(
         &mut self,
         bytes: &[u8],

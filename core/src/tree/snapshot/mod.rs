@@ -38,7 +38,7 @@ mod schedule_tests;
 #[cfg(test)]
 mod tests;
 
-pub(in crate::tree) use chunk::HEADER_BYTES as CHUNK_HEADER_BYTES;
+pub(in crate::tree) use chunk::{Chunk, HEADER_BYTES as CHUNK_HEADER_BYTES};
 pub(crate) use chunk::{ChunkBuilder, EntryView};
 #[cfg(any(test, feature = "test-util"))]
 pub(crate) use decoders::DECODERS;

@@ -59,6 +59,8 @@ pub(crate) struct SeedBook {
     pub(in crate::tree) catching_up: AtomicBool,
     /// Held while a seed is being received, so that only one arrives at a time.
     pub(super) staging: Arc<tokio::sync::Mutex<()>>,
+    /// Set when a seed by difference has failed here or an operator wants a whole one, until a seed has been imported.
+    pub(super) needs_whole: AtomicBool,
     /// The bytes that the current import has read of its seed, in all its passes.
     pub(super) import_reads: Arc<AtomicU64>,
     /// The part of an incoming seed that survives a break.
@@ -101,6 +103,7 @@ impl SeedBook {
             epoch: AtomicU64::new(0),
             catching_up: AtomicBool::new(false),
             staging: Arc::default(),
+            needs_whole: AtomicBool::new(false),
             import_reads: Arc::default(),
         }
     }

@@ -13,6 +13,7 @@ use bytes::{Bytes, BytesMut};
 use xxhash_rust::xxh3::Xxh3;
 
 use super::Seeds;
+use super::difference::DifferenceEncoder;
 use super::outgoing::{SealedRows, SeedScan, SpoolHead, SpoolReader};
 use super::resume::pins::TombstonePin;
 use super::resume::token::{ResumeToken, SeedBasis};
@@ -25,6 +26,9 @@ use crate::record::Interest;
 use crate::tree::replication::kept_letters::KeptLetters;
 use crate::tree::snapshot::{ChunkPlace, SnapshotFooter};
 use crate::tree::store::{RangeImage, ReapGuard};
+
+/// The most chunks that one piece stands for. Without differences, the first piece would otherwise be the last.
+const CHUNKS_PER_PIECE: usize = 16;
 
 /// Where the next chunk comes from.
 enum Rows {
@@ -44,8 +48,9 @@ pub(in crate::tree) struct Giving {
     footer: SnapshotFooter,
     /// The number of bytes and of chunks that earlier sessions have delivered.
     resumed: (u64, usize),
-    /// The ends of the chunks in `made`, and of those that were handed out since the caller last asked.
-    points: VecDeque<ResumePoint>,
+    /// The ends of the chunks in `made`, and of those that were handed out since the caller last asked. Each has the
+    /// number of bytes that this session had put out by then.
+    points: VecDeque<(u64, ResumePoint)>,
     pin: Arc<TombstonePin>,
     /// The keys that the receiver holds.
     interest: Interest,
@@ -58,8 +63,12 @@ pub(in crate::tree) struct Giving {
     rows: Option<Rows>,
     /// Encoded bytes that are not handed out yet.
     made: BytesMut,
-    /// The number of bytes generated so far.
+    /// The number of bytes that this session has put into `made`.
+    put_out: u64,
+    /// The number of bytes of the whole seed that have been generated so far.
     at: u64,
+    /// Set for a seed by difference, except while it encodes a chunk.
+    difference: Option<Box<DifferenceEncoder>>,
     /// Whether the whole seed has been generated.
     whole: bool,
     _reading: ReapGuard,
@@ -129,12 +138,15 @@ impl Seeds<'_> {
             newest_write: newest_write.unwrap_or((PartitionId::ZERO, Watermark::default())),
             rows: Some(Rows::New(scan)),
             made: BytesMut::new(),
+            put_out: 0,
             at: 0,
+            difference: None,
             whole: false,
             _reading: reading,
         };
         giving.check()?;
-        giving.put(&header.encode());
+        giving.put((header.encode(), None));
+        giving.at = giving.put_out;
         Ok(giving)
     }
 
@@ -164,7 +176,7 @@ impl Giving {
 
     /// Turns a seed that has not been read yet into the rest of an earlier one. Its own header is never sent.
     pub(super) fn resumed_at(mut self, token: ResumeToken, spool: SpoolReader) -> Self {
-        self.made.clear();
+        (self.made, self.put_out) = (BytesMut::new(), 0);
         self.pin = self.tree.0.seeds.pins.add(token.basis.position);
         (self.at, self.newest_write, self.rows) =
             (token.bytes, token.newest_write, Some(Rows::Spooled(spool)));
@@ -172,26 +184,21 @@ impl Giving {
         self
     }
 
-    /// Notes that the seed can resume after the chunk that was just added.
-    fn add_resume_point(&mut self) {
-        let Some(Rows::Spooled(spool)) = &self.rows else { return };
-        let Ok(chunks) = u32::try_from(self.resumed.1 + self.footer.chunks.len()) else { return };
+    /// Returns the place after the chunk that was just read, if the seed can resume there.
+    fn resume_point(&self) -> Option<ResumePoint> {
+        let Some(Rows::Spooled(spool)) = &self.rows else { return None };
+        let chunks = u32::try_from(self.resumed.1 + self.footer.chunks.len()).ok()?;
         let (newest_write, spool) = (self.newest_write, spool.place());
         let token = ResumeToken { basis: self.basis.clone(), bytes: self.at, chunks, newest_write, spool };
-        self.points.push_back(ResumePoint { bytes: self.at, token: token.encode() });
         self.pin.renew();
+        Some(ResumePoint { bytes: self.at, token: token.encode() })
     }
 
     /// Removes the resume points within the bytes that have been handed out, and returns the last one.
     fn passed_point(&mut self) -> Option<ResumePoint> {
-        let handed_out = self.handed_out();
-        let passed = self.points.partition_point(|point| point.bytes <= handed_out);
-        self.points.drain(..passed).next_back()
-    }
-
-    /// Returns the number of bytes of the seed that have been handed out.
-    fn handed_out(&self) -> u64 {
-        self.at - self.made.len() as u64
+        let handed_out = self.put_out - self.made.len() as u64;
+        let passed = self.points.partition_point(|(end, _)| *end <= handed_out);
+        self.points.drain(..passed).next_back().map(|(_, point)| point)
     }
 
     /// Checks that the data read so far may be sent. A state that is partly merged with another seed is inconsistent.
@@ -214,63 +221,92 @@ impl Giving {
         Err(Error::new(ErrorKind::Unavailable, "this tree is importing a seed itself; try again shortly"))
     }
 
-    fn put(&mut self, bytes: &[u8]) {
-        self.at = self.at.saturating_add(bytes.len() as u64);
-        self.made.extend_from_slice(bytes);
+    /// Adds bytes to send, with the place at which the seed can resume after them.
+    fn put(&mut self, (bytes, point): (Vec<u8>, Option<ResumePoint>)) {
+        self.put_out += bytes.len() as u64;
+        self.made.extend_from_slice(&bytes);
+        self.points.extend(point.map(|point| (self.put_out, point)));
+    }
+
+    /// Starts to write a new scan to a spool, if the disk has room for one.
+    async fn start_rows(&mut self) -> Result<(), Error> {
+        let Some(Rows::New(scan)) = self.rows.take_if(|rows| matches!(rows, Rows::New(_))) else {
+            return Ok(());
+        };
+        // Otherwise each attempt would send everything up to the damaged value before it fails.
+        for (_, value) in self.tree.comparisons().damaged_values(&self.interest).await? {
+            value.fetch().await?;
+        }
+        let SeedBasis { position, fingerprint, .. } = self.basis;
+        let head = SpoolHead { receiver: self.receiver, position, fingerprint };
+        // So far, only the header has been generated.
+        let spooled = self.tree.seeds().spool(scan, head, &self.made).await;
+        self.rows = Some(spooled.map_or_else(Rows::Direct, Rows::Spooled));
+        Ok(())
     }
 
     /// Returns the next chunk, or `None` after the last one.
     async fn next_chunk(&mut self) -> Result<Option<SealedRows>, Error> {
+        self.start_rows().await?;
         let tasks = &self.tree.0.tasks;
-        loop {
-            let (rows, chunk) = match self.rows.take() {
-                Some(Rows::New(scan)) => {
-                    // Otherwise each attempt would send everything up to the damaged value before it fails.
-                    for (_, value) in self.tree.comparisons().damaged_values(&self.interest).await? {
-                        value.fetch().await?;
-                    }
-                    let SeedBasis { position, fingerprint, .. } = self.basis;
-                    let head = SpoolHead { receiver: self.receiver, position, fingerprint };
-                    // So far, only the header has been generated.
-                    let spooled = self.tree.seeds().spool(scan, head, &self.made).await;
-                    self.rows = Some(spooled.map_or_else(Rows::Direct, Rows::Spooled));
-                    continue;
-                }
-                Some(Rows::Spooled(mut spool)) => {
-                    let chunk = spool.next(tasks).await?;
-                    (Rows::Spooled(spool), chunk)
-                }
-                Some(Rows::Direct(mut scan)) => {
-                    tasks
-                        .blocking(move || scan.next_chunk().map(|chunk| (Rows::Direct(scan), chunk)))
-                        .await??
-                }
-                None => {
-                    return Err(Error::new(ErrorKind::Unavailable, "the seed has failed; start another one"));
-                }
-            };
-            self.rows = Some(rows);
-            return Ok(chunk);
-        }
+        let (rows, chunk) = match self.rows.take() {
+            Some(Rows::Spooled(mut spool)) => {
+                let chunk = spool.next(tasks).await?;
+                (Rows::Spooled(spool), chunk)
+            }
+            Some(Rows::Direct(mut scan)) => {
+                tasks.blocking(move || scan.next_chunk().map(|chunk| (Rows::Direct(scan), chunk))).await??
+            }
+            Some(Rows::New(_)) | None => {
+                return Err(Error::new(ErrorKind::Unavailable, "the seed has failed; start another one"));
+            }
+        };
+        self.rows = Some(rows);
+        Ok(chunk)
     }
 
     /// Makes one more chunk, or the footer.
     async fn make(&mut self) -> Result<(), Error> {
         self.check()?;
-        if let Some(SealedRows { bytes, entries, raw_bytes }) = self.next_chunk().await? {
+        let parts = if let Some(SealedRows { bytes, entries, raw_bytes }) = self.next_chunk().await? {
+            let index = self.resumed.1 + self.footer.chunks.len();
             self.footer.raw_bytes += raw_bytes;
             self.footer.entries += u64::from(entries);
             self.footer.chunks.push(ChunkPlace::of(self.at, entries, &bytes));
-            self.put(&bytes);
-            self.add_resume_point();
+            self.at = self.at.saturating_add(bytes.len() as u64);
+            let point = self.resume_point();
+            match self.difference.take() {
+                Some(encoder) => self.encode_difference(encoder, (bytes, index), point).await?,
+                None => vec![(bytes, point)],
+            }
         } else {
             // Ending at the position tells the receiver that no row is newer.
             self.footer.end = self.basis.position;
             let footer = self.footer.encode(self.tree.0.identity.incarnation);
-            self.put(&footer);
             self.whole = true;
-        }
+            match &mut self.difference {
+                Some(encoder) => encoder.finish(&footer),
+                None => vec![(footer, None)],
+            }
+        };
+        parts.into_iter().for_each(|part| self.put(part));
         Ok(())
+    }
+
+    async fn encode_difference(
+        &mut self,
+        mut encoder: Box<DifferenceEncoder>,
+        chunk: (Vec<u8>, usize),
+        point: Option<ResumePoint>,
+    ) -> Result<Vec<(Vec<u8>, Option<ResumePoint>)>, Error> {
+        let (parts, encoder) =
+            self.tree.0.tasks.blocking(move || (encoder.chunk(chunk, point), encoder)).await?;
+        self.difference = Some(encoder);
+        parts.map_err(|fault| {
+            self.discard();
+            let message = "the snapshot starts over, because its temporary file is unusable";
+            Error::new(ErrorKind::Unavailable, message).with_source(fault)
+        })
     }
 }
 
@@ -325,12 +361,31 @@ impl SeedReader for Giving {
         if self.partners.trees.is_empty() { Hlc::ZERO } else { Hlc::new(self.tree.0.clock.last().get() + 1) }
     }
 
+    async fn begin_difference(&mut self, range_bytes: u32) -> Result<(), Error> {
+        // The scan must not wait for the sums, because it saves every entry that changes meanwhile.
+        self.start_rows().await?;
+        let header = DifferenceEncoder::header(&self.made.split());
+        self.put((header, None));
+        self.difference =
+            Some(Box::new(DifferenceEncoder::new(self.tree.0.identity.incarnation, range_bytes)));
+        Ok(())
+    }
+
+    fn add_sums(&mut self, sums: &[u8]) {
+        self.difference.iter_mut().for_each(|encoder| encoder.add_sums(sums));
+    }
+
     async fn next(&mut self) -> Result<Option<Bytes>, Error> {
         let most = self.tree.0.limits.snapshot_chunk_bytes.min(SEED_PIECE_BYTES);
         // Drop the points that the caller has not asked for.
         self.passed_point();
-        while (self.made.len() < most || matches!(self.rows, Some(Rows::New(_)))) && !self.whole {
+        let mut chunks = 0;
+        while (self.made.len() < most || matches!(self.rows, Some(Rows::New(_))))
+            && (chunks < CHUNKS_PER_PIECE || self.made.is_empty())
+            && !self.whole
+        {
             self.make().await?;
+            chunks += 1;
         }
         // Rows that were read before another seed came in are not sent after it.
         self.check()?;

@@ -12,6 +12,7 @@ mod book;
 mod contributions;
 #[cfg(any(test, feature = "test-util"))]
 mod decoders;
+mod difference;
 mod dropped;
 mod file;
 mod findings;

@@ -14,6 +14,7 @@ use tokio::sync::OwnedMutexGuard;
 use tokio::time::Instant;
 
 use super::Seeds;
+use super::difference::Rebuilder;
 use super::resume::footer::complete_footer;
 use crate::dead_letters::DroppedWrites;
 use crate::disk::{DiskFile, OpenMode};
@@ -27,6 +28,8 @@ use crate::tree::snapshot::SnapshotHeader;
 const SLICE_BYTES: usize = 1024 * 1024;
 /// A seed that can resume is also written after this many chunks, if they are smaller than a slice together.
 const SLICE_CHUNKS: usize = 16;
+/// The bytes that one piece of a seed by difference stands for are written together, unless they are more than this.
+const REBUILT_BYTES: usize = 8 * SLICE_BYTES;
 /// How long the sender of an interrupted seed has to reconnect before another site may replace the seed. The time grows
 /// by a second for each MiB that would be lost.
 const SHORTEST_GRACE: Duration = Duration::from_secs(5);
@@ -60,6 +63,8 @@ pub(super) struct TreeStaging {
     began: Instant,
     /// Whether the tree was already requesting a seed before this one began.
     was_requested: bool,
+    /// Set for a seed by difference.
+    rebuilder: Option<Rebuilder>,
     one: OwnedMutexGuard<()>,
 }
 
@@ -196,6 +201,7 @@ impl<'a> Seeds<'a> {
             scope: SeedScope::Whole,
             began,
             was_requested,
+            rebuilder: None,
             one,
         }))
     }
@@ -253,6 +259,18 @@ impl TreeStaging {
         seeds.check_scope(&self.scope, &header.progress, &header.observed)
     }
 
+    /// Makes the next seed a whole one, which needs neither equal chunks nor room for a basis.
+    fn give_up_difference(&self, error: &Error) {
+        self.tree.0.seeds.needs_whole.fetch_or(!error.is_shutting_down(), Ordering::Relaxed);
+    }
+
+    async fn flush_if_due(&mut self) -> Result<(), Error> {
+        let chunks_bytes = self.tree.0.limits.snapshot_chunk_bytes.saturating_mul(SLICE_CHUNKS);
+        let can_resume = self.looked && self.point.is_some();
+        let is_full = self.slice.len() >= SLICE_BYTES || can_resume && self.slice.len() >= chunks_bytes;
+        if is_full { self.flush().await } else { Ok(()) }
+    }
+
     /// Writes the buffered bytes, and then the resume point. A failure discards the seed, which frees its disk space.
     async fn flush(&mut self) -> Result<(), Error> {
         let written = self.write_slice().await;
@@ -277,7 +295,8 @@ impl TreeStaging {
     async fn write_slice(&mut self) -> Result<(), Error> {
         let (slice, at, file) = (std::mem::take(&mut self.slice), self.at, self.file.clone());
         self.at += slice.len() as u64;
-        let point = self.point.take().filter(|point| (self.resumed_at + 1..=self.at).contains(&point.bytes));
+        let point =
+            self.point.take_if(|point| point.bytes <= self.at).filter(|point| point.bytes > self.resumed_at);
         let partial = point.map(|point| PartialSeed { sender: self.sender.clone(), point });
         let (seeds, dir) = (self.tree.0.seeds.clone(), self.tree.seeds().seed_dir());
         // The merge writes the rows once more, so a seed that is too large stops before all of it has been sent.
@@ -308,12 +327,30 @@ impl TreeStaging {
 #[async_trait]
 impl Staging for TreeStaging {
     async fn write(&mut self, piece: Bytes) -> Result<(), Error> {
-        self.slice.extend_from_slice(&piece);
-        self.look()?;
-        let chunks_bytes = self.tree.0.limits.snapshot_chunk_bytes.saturating_mul(SLICE_CHUNKS);
-        let can_resume = self.looked && self.point.is_some();
-        let is_full = self.slice.len() >= SLICE_BYTES || can_resume && self.slice.len() >= chunks_bytes;
-        if is_full { self.flush().await } else { Ok(()) }
+        let Some(mut rebuilder) = self.rebuilder.take() else {
+            self.slice.extend_from_slice(&piece);
+            self.look()?;
+            return self.flush_if_due().await;
+        };
+        rebuilder.receive(&piece);
+        while let Some(bytes) = rebuilder.next().await.inspect_err(|error| self.give_up_difference(error))? {
+            self.slice.extend_from_slice(&bytes);
+            self.look()?;
+            if self.slice.len() >= REBUILT_BYTES {
+                self.flush().await.inspect_err(|error| self.give_up_difference(error))?;
+            }
+        }
+        self.rebuilder = Some(rebuilder);
+        self.flush_if_due().await.inspect_err(|error| self.give_up_difference(error))
+    }
+
+    async fn begin_difference(&mut self, range_bytes: u32) {
+        self.rebuilder = Some(Rebuilder::begin(&self.tree, range_bytes).await);
+    }
+
+    async fn next_sums(&mut self) -> Result<Option<Bytes>, Error> {
+        let Some(rebuilder) = &mut self.rebuilder else { return Ok(None) };
+        rebuilder.next_sums().await.inspect_err(|error| self.give_up_difference(error))
     }
 
     fn note_resume_point(&mut self, point: ResumePoint) {
@@ -349,7 +386,13 @@ impl Staging for TreeStaging {
     }
 
     async fn import(mut self: Box<Self>) -> Result<Imported, Error> {
-        self.flush().await?;
+        // The merge needs the space of the basis.
+        let is_difference = self.rebuilder.take().is_some();
+        self.flush().await.inspect_err(|error| {
+            if is_difference {
+                self.give_up_difference(error);
+            }
+        })?;
         if self.resumed_at > 0 {
             self.complete().await?;
         }
@@ -363,6 +406,7 @@ impl Staging for TreeStaging {
         let merge = async move {
             let imported = tree.seeds().import_seed(at, dropped, (&partners, scope), began).await;
             tree.0.seeds.import_reads.store(0, Ordering::Relaxed);
+            tree.0.seeds.needs_whole.fetch_and(imported.is_err(), Ordering::Relaxed);
             // Peers offer seeds to a full site unasked. If one does not help, the site can still continue from the log.
             let is_unhelpful =
                 imported.as_ref().is_err_and(Error::is_memory_full) && tree.check_memory(0).is_err();

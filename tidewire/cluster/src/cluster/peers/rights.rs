@@ -41,8 +41,12 @@ impl Links {
     pub(super) async fn bar(&self, ids: &[ClusterId]) {
         let Some(server) = self.server() else { return };
         for id in ids {
-            let rights =
-                PeerRights { accept_forwarded: false, is_edge_site: false, writes: Some(BTreeSet::new()) };
+            let rights = PeerRights {
+                accept_forwarded: false,
+                is_edge_site: false,
+                writes: Some(BTreeSet::new()),
+                reads_all: false,
+            };
             server.grant(id, rights).await;
         }
     }

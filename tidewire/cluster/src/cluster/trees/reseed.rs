@@ -49,6 +49,7 @@ impl Repairs {
             self.request_comparisons(&trees).await?;
             let mut names = Vec::new();
             for tree in trees {
+                tree.seeds().require_whole_seed();
                 tree.wish_for_seed(SeedWish { from: Some(id.clone()) }).await?;
                 tree.seeds().confirm_seed_from(&id);
                 let name: &TreeName = &tree.identity().tree;

@@ -97,6 +97,7 @@ impl Peer {
             accept_forwarded: self.accept_forwarded,
             is_edge_site: self.dial == Dial::In,
             writes: (!self.rights.is_empty()).then_some(writes),
+            reads_all: self.read_prefixes.is_empty() && self.rights.iter().all(|right| right.read),
         }
     }
 }

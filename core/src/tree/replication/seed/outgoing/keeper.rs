@@ -49,7 +49,10 @@ impl Seeds<'_> {
         let salt = head.fingerprint.wrapping_add(spools.started.fetch_add(1, Ordering::SeqCst));
         let number = xxh3_64_with_seed(header, salt).max(1);
         let spilled = self.applied.read().spilled_bytes();
-        let needed = (self.tree.bytes_of_entries() + spilled).saturating_add(self.room_after_spools());
+        // The basis of an incoming seed has to leave room for that seed.
+        let is_basis = head.receiver == Some(self.identity.origin());
+        let files = (self.tree.bytes_of_entries() + spilled) * if is_basis { 2 } else { 1 };
+        let needed = files.saturating_add(self.room_after_spools());
         let tree = self.tree.clone();
         // The file must get its task even if the caller is dropped.
         let create = async move {
@@ -65,6 +68,10 @@ impl Seeds<'_> {
             Ok((reader, filler)) => {
                 scan.entries.set_max_saved_bytes(scan.max_saved_bytes.saturating_mul(HEADROOM));
                 filler.send(scan).map(|()| reader)
+            }
+            Err(error) if is_basis => {
+                tracing::info!(tree = %self.identity.tree, %error, "receiving all rows of a snapshot");
+                Err(scan)
             }
             Err(error) => {
                 tracing::warn!(tree = %self.identity.tree, %error, "sending a snapshot without a file; it cannot resume");

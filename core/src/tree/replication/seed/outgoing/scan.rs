@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use crate::error::{Error, ErrorKind};
-use crate::id::Incarnation;
+use crate::id::{Incarnation, Lsn};
 use crate::record::{Fields, FormatError, Interest};
 use crate::tree::Tree;
 use crate::tree::snapshot::{CHUNK_HEADER_BYTES, ChunkBuilder};
@@ -50,6 +50,8 @@ pub(in crate::tree) struct SeedScan {
     values: Box<ValueScanner>,
     /// The number of chunks so far.
     chunks: usize,
+    /// Whether a value that cannot be read is left out, instead of ending the scan.
+    skips_unreadable: bool,
 }
 
 impl SeedScan {
@@ -67,7 +69,13 @@ impl SeedScan {
             unread: VecDeque::new(),
             values: Box::default(),
             chunks: 0,
+            skips_unreadable: false,
         }
+    }
+
+    /// Leaves out the rows whose values cannot be read from disk. The result is no longer a seed.
+    pub(in crate::tree) fn without_unreadable_values(self) -> Self {
+        Self { skips_unreadable: true, ..self }
     }
 
     /// Returns the next chunk, or `None` after the last one. Blocks.
@@ -75,7 +83,10 @@ impl SeedScan {
         let mut status = ScanStatus::Unfinished;
         while self.chunk.bytes() < self.chunk_bytes.max(1) {
             if let Some(entry) = self.unread.pop_front() {
-                let value = entry.value.map(|value| self.values.resolve(value)).transpose()?;
+                let value = match entry.value.map(|value| self.values.resolve(value)).transpose() {
+                    Err(_) if self.skips_unreadable => continue,
+                    value => value?,
+                };
                 self.chunk.push_image(&EntryImage { value: value.map(HeldValue::from), ..entry });
             } else if status == ScanStatus::Unfinished {
                 status = self.scan_step();
@@ -102,7 +113,9 @@ impl SeedScan {
         // Sort new keys first, a few at a time. Sorting them all at once would stall writes.
         self.applied.settle();
         let (state, most) = (self.applied.read(), self.chunk_bytes / LOCKS_PER_CHUNK);
-        state.continue_exact_scan(&self.entries, most, &mut |entry| {
+        state.continue_exact_scan(&self.entries, most, &mut |mut entry| {
+            // A position in this log means nothing to the receiver, which has to rebuild the same bytes from its own rows.
+            entry.lsn = Lsn::ZERO;
             if self.unread.is_empty() && !matches!(entry.value(), Some(StoredValue::OnDisk(_))) {
                 self.chunk.push_entry(entry);
             } else {

@@ -1,4 +1,5 @@
-//! [`Spool`]: the file that holds the chunks of an outgoing seed. See `docs/internals/format.md` for the layout.
+//! [`Spool`]: the file that holds the chunks of an outgoing seed, or the basis of an incoming one. See
+//! `docs/internals/format.md` for the layout.
 //!
 //! It only saves memory and time. It is left out of backups and of the store of a site with several nodes, and without it
 //! the seed starts over.
@@ -144,9 +145,21 @@ impl SpoolReader {
             stop.run_until_cancelled(follower.changed()).await.ok_or_else(Error::shutting_down)?;
         };
         let spool = self.spool.clone();
-        let rows = tasks.blocking(move || spool.read(offset, written)).await?.map_err(|fault| {
+        let read = tasks.blocking(move || spool.read(offset, written)).await?;
+        self.pass(read)
+    }
+
+    /// Returns the chunk at an offset that [`place`](Self::place) has given before. Blocks.
+    pub(in crate::tree) fn read_again(&mut self, offset: u64) -> Result<Option<SealedRows>, Error> {
+        self.offset = offset;
+        self.pass(self.spool.read(self.offset, self.spool.written.get()?))
+    }
+
+    /// Moves past the chunk that was just read.
+    fn pass(&mut self, read: Result<Option<SealedRows>, SnapshotFault>) -> Result<Option<SealedRows>, Error> {
+        let rows = read.map_err(|fault| {
             self.spool.discard("its file cannot be read");
-            let message = "the snapshot starts over, because its file on the sending site is unusable";
+            let message = "the snapshot starts over, because its temporary file is unusable";
             Error::new(ErrorKind::Unavailable, message).with_source(fault)
         })?;
         self.offset += rows.as_ref().map_or(0, |rows| rows.bytes.len() as u64);
