@@ -88,6 +88,10 @@ impl Disk for RevocableDisk {
         self.gate.pass(|| self.inner.rename(from, to))
     }
 
+    fn move_file(&self, from: &Path, to: &Path) -> io::Result<()> {
+        self.gate.pass(|| self.inner.move_file(from, to))
+    }
+
     fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()> {
         self.gate.pass(|| self.inner.hard_link(from, to))
     }
