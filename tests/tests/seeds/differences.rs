@@ -164,13 +164,17 @@ fn a_seed_by_difference_equals_a_whole_one() {
 /// Requests a seed as a site does that has fallen behind.
 async fn request_seed(world: &World) {
     world.tree(RECEIVER).wish_for_seed(SeedWish { from: None }).await.unwrap();
+    world.network.break_links(world.sites[SENDER].id(), world.sites[RECEIVER].id());
     world.network.heal_all();
 }
 
 #[test]
 fn only_the_differences_travel_although_the_seed_is_interrupted_and_both_sites_write() {
     virtual_time(async {
-        let (mut world, mut totals) = (filled(1, 2, |_| {}).await, Totals::default());
+        let small_chunks = |world: &mut World| {
+            world.sites.iter_mut().for_each(|site| site.limit(|limits| limits.snapshot_chunk_bytes = 1024));
+        };
+        let (mut world, mut totals) = (filled(1, 2, small_chunks).await, Totals::default());
         world.isolate(RECEIVER);
         for number in (0..KEYS).step_by(10) {
             world.tree(SENDER).put(key(number), value(KEYS + number)).await.unwrap();
@@ -179,7 +183,8 @@ fn only_the_differences_travel_although_the_seed_is_interrupted_and_both_sites_w
         request_seed(&world).await;
         let size = KEYS * value(0).len() as u64;
         for (tenth, kind) in (1..).zip(BREAKS) {
-            until(&world, "more is stored", || staged(&world) >= size * tenth / 10).await;
+            let goal = size * tenth / 10;
+            until(&world, &format!("{goal} bytes are stored"), || staged(&world) >= goal).await;
             for at in [SENDER, RECEIVER] {
                 world.tree(at).put(key(world.random.below(KEYS)), "during the seed").await.unwrap();
             }
