@@ -171,15 +171,16 @@ async fn request_seed(world: &World) {
 #[test]
 fn only_the_differences_travel_although_the_seed_is_interrupted_and_both_sites_write() {
     virtual_time(async {
-        let small_chunks = |world: &mut World| {
+        let in_small_steps = |world: &mut World| {
+            slow_down(world, 1024);
             world.sites.iter_mut().for_each(|site| site.limit(|limits| limits.snapshot_chunk_bytes = 1024));
         };
-        let (mut world, mut totals) = (filled(1, 2, small_chunks).await, Totals::default());
+        let (mut world, mut totals) = (filled(1, 2, in_small_steps).await, Totals::default());
+        world.demand_convergence(120 * SECOND).await;
         world.isolate(RECEIVER);
         for number in (0..KEYS).step_by(10) {
             world.tree(SENDER).put(key(number), value(KEYS + number)).await.unwrap();
         }
-        slow_down(&world, 1024);
         request_seed(&world).await;
         let size = KEYS * value(0).len() as u64;
         for (tenth, kind) in (1..).zip(BREAKS) {
