@@ -184,7 +184,7 @@ fn a_disk_that_another_program_has_filled_recovers_with_any_number_of_snapshots(
     }
 }
 
-/// That is the case on ext4 after root has used its reserved blocks, and beside a program that keeps writing.
+/// That is the case on ext4 after root has used its reserved blocks, and while another program keeps writing.
 #[test]
 fn a_log_is_trimmed_although_the_first_bytes_that_the_site_frees_are_lost() {
     for snapshots in [&[][..], &[100], &[100, 120]] {

@@ -38,7 +38,7 @@ impl LogOutlook {
         Self { holder: wanted.holder, held_bytes, freed_bytes, covered_bytes, log }
     }
 
-    /// Returns the part that somebody still needs.
+    /// Returns the part that cannot be trimmed yet.
     pub(super) fn held(&self) -> Option<KeptLog> {
         let tree = self.log.tree.identity().tree.clone();
         let (reason, release) = match &self.holder {
