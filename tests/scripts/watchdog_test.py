@@ -2,6 +2,7 @@
 
 import subprocess
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 WATCHDOG = Path(__file__).resolve().parents[2] / "scripts/watchdog"
@@ -21,6 +22,12 @@ class WatchdogTest(unittest.TestCase):
     def test_the_status_and_all_output_but_passed_tests_get_through(self):
         result = watch(60, "echo 'test a ... ok'; echo 'test b ... FAILED' >&2; exit 101")
         self.assertEqual((result.returncode, result.stdout), (101, "test b ... FAILED\n"))
+
+    def test_a_command_that_ends_at_once_has_its_output_printed_once(self):
+        # The end then races with the start of the watcher, which loses most often on a busy machine.
+        with ThreadPoolExecutor(8) as pool:
+            results = pool.map(lambda _: watch(60, "echo once"), range(200))
+        self.assertEqual({(result.stdout, result.stderr) for result in results}, {("once\n", "")})
 
     def test_a_command_that_keeps_printing_may_outlast_the_limit(self):
         result = watch(3, "for _ in {1..25}; do echo .; sleep 0.2; done")
