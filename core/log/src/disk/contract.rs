@@ -103,10 +103,8 @@ pub trait Disk: Send + Sync + 'static {
     /// Like [`rename`](Self::rename), into another directory. Both directories have to be synced.
     ///
     /// # Errors
-    /// Fails if `to` is on another file system. The default returns `Unsupported`.
-    fn move_file(&self, _from: &Path, _to: &Path) -> io::Result<()> {
-        Err(io::ErrorKind::Unsupported.into())
-    }
+    /// Fails if `to` is on another file system.
+    fn move_file(&self, from: &Path, to: &Path) -> io::Result<()>;
 
     /// Gives the file `from` the further name `to`, which may be in another directory. The name becomes durable with
     /// [`sync_dir`](Self::sync_dir).

@@ -106,6 +106,11 @@ impl<T: Send + 'static> Disk for CrashImages<T> {
         self.inner.rename(from, to)
     }
 
+    fn move_file(&self, from: &Path, to: &Path) -> io::Result<()> {
+        self.shared.changes();
+        self.inner.move_file(from, to)
+    }
+
     fn remove(&self, path: &Path) -> io::Result<()> {
         self.shared.changes();
         self.inner.remove(path)

@@ -107,6 +107,10 @@ impl Disk for ReadOnly {
         panic!("renames")
     }
 
+    fn move_file(&self, _: &Path, _: &Path) -> io::Result<()> {
+        panic!("moves")
+    }
+
     fn remove(&self, _: &Path) -> io::Result<()> {
         panic!("removes")
     }
