@@ -40,7 +40,7 @@ runs:
         echo "$SHA256  /tmp/maven.tar.gz" | sha256sum --check
         tar -xzf /tmp/maven.tar.gz -C /opt
         echo "/opt/apache-maven-$VERSION/bin" >>"$GITHUB_PATH"
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
       with:
         micromamba-binary-path: /usr/local/bin/micromamba
         init-shell: none
