@@ -25,7 +25,7 @@ def assert_replicated(sites):
 
 
 def laravel(sites, folder):
-    assert Path("/usr/share/php/Illuminate/Queue").exists(), "Laravel is missing: `scripts/nightly redis-queues` installs it on Debian"
+    assert Path("/usr/share/php/Illuminate/Queue").exists(), "Laravel is missing: `scripts/nightly redis-clients` installs it on Debian"
     program = ["php", JOBS / "laravel_app.php"]
     subprocess.run([*program, str(DUE_JOBS)], env=environment(sites.ports[1]), timeout=SECONDS, check=True)
     with ExitStack() as stack:

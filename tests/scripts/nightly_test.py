@@ -55,9 +55,9 @@ class RunnerTest(unittest.TestCase):
         return self.git("rev-parse", "HEAD").strip()
 
     def define(self, *steps):
-        """Each step is a name, optionally followed by its limit in minutes and its kind."""
+        """Each step is a name, optionally followed by its limit in minutes."""
         rows = [step.split() for step in steps]
-        rows = [row + ["5", "required", "a stand-in"][len(row) - 1 :] for row in rows]
+        rows = [row + ["5", "a stand-in"][len(row) - 1 :] for row in rows]
         (self.root / "steps").write_text("".join(" ".join(row) + "\n" for row in rows))
 
     def passed_before(self, **steps):
@@ -91,7 +91,7 @@ class RunnerTest(unittest.TestCase):
         return [line.split()[0] for line in self.nightly("--due", status=status).splitlines()]
 
     def test_the_run_continues_after_each_kind_of_failure(self):
-        self.define("failing", "unbuildable", "hanging 0.01", "good", "extra 5 named")
+        self.define("failing", "unbuildable", "hanging 0.01", "good")
         output = self.nightly(status=1)
         self.assertEqual(self.called("build"), ["failing", "unbuildable", "hanging", "good"])
         self.assertNotIn("unbuildable", self.called("run"))
@@ -103,7 +103,7 @@ class RunnerTest(unittest.TestCase):
         self.nightly()
 
     def test_only_named_steps_run_and_a_wrong_name_runs_none(self):
-        self.define("good", "other", "extra 5 named")
+        self.define("good", "other", "extra")
         self.nightly("extra", "good")
         self.assertEqual(self.called("run"), ["extra", "good"])
         self.nightly("good", "misspelled", status=2)
@@ -163,11 +163,12 @@ class RunnerTest(unittest.TestCase):
         self.assertEqual(after["failed"], "")
 
     def test_a_release_needs_new_passes_and_no_open_failure(self):
-        self.define("good", "other", "fragile 5 larger", "unused 5 larger")
+        self.define("good", "other", "fragile")
         (self.root / "release").write_text(self.head)
         self.nightly("good")
         self.commit()
-        self.assertEqual(self.due(status=1), ["good", "other"])
+        self.assertEqual(self.due(status=1), ["good", "other", "fragile"])
+        self.nightly("fragile")
         (self.root / "broken").touch()
         self.nightly("good", "other", "fragile", status=1)
         self.commit()
@@ -175,6 +176,14 @@ class RunnerTest(unittest.TestCase):
         (self.root / "broken").unlink()
         self.nightly("fragile")
         self.assertEqual(self.due(status=0), [])
+
+
+class StepsTest(unittest.TestCase):
+    def test_the_committed_record_names_only_existing_steps(self):
+        listed = subprocess.check_output([SCRIPTS / "nightly-steps", "list"], text=True)
+        recorded = (SCRIPTS.parent / "tests/nightly-record.tsv").read_text().splitlines()[1:]
+        steps = {line.split()[0] for line in listed.splitlines()}
+        self.assertEqual({line.split()[0] for line in recorded} - steps, set())
 
 
 if __name__ == "__main__":
