@@ -97,7 +97,7 @@ impl KeyReader<'_> {
 
     fn held_rows(self, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<HeldRow> {
         let now = self.clock.shown_millis();
-        self.applied.prepare_scan(prefix, after, (limit, usize::MAX));
+        self.applied.prepare_scan(prefix, after, (limit, usize::MAX), now);
         self.applied.read().scan_visible(prefix, after, (limit, usize::MAX), now).0
     }
 }
@@ -283,8 +283,8 @@ impl Tree {
         (limit, bytes): (usize, usize),
     ) -> HeldPage {
         let (limit, bytes) = (limit.max(1), bytes.max(1));
-        self.0.applied.prepare_scan(prefix, after, (limit.saturating_add(1), bytes));
         let now = self.0.clock.shown_millis();
+        self.0.applied.prepare_scan(prefix, after, (limit.saturating_add(1), bytes), now);
         let state = self.0.applied.read();
         // One row beyond the limit tells whether there are more.
         let (mut rows, mut more) = state.scan_visible(prefix, after, (limit.saturating_add(1), bytes), now);

@@ -11,7 +11,7 @@ use super::entry::{Data, Entry, GONE, LIVE, NewEntry, PACKED, REFERENCE, deadlin
 use super::exact_scan::ExactScans;
 use super::packed_rows::{PackedRow, PackedRows};
 use super::slots::{Shape, Slot, Slots};
-use super::state::dead_ranges::DeadRanges;
+use super::state::dead_ranges::DeadKeys;
 use super::values::ValueIndex;
 use crate::id::{OriginTag, Version};
 
@@ -64,8 +64,8 @@ pub(super) struct Entries {
     unpacked: usize,
     /// The scans that need the entries from before a change.
     pub(super) scans: ExactScans,
-    /// Scans add to it, and every write that brings a key to life corrects it.
-    pub(super) dead: Mutex<DeadRanges>,
+    /// Scans add to it, and every write corrects it.
+    pub(super) dead: Mutex<DeadKeys>,
     /// `None` if all values stay in memory.
     pub(super) values: Option<Box<ValueIndex>>,
 }
@@ -163,8 +163,8 @@ impl Entries {
             self.tell_scans(slot, new.key);
         }
         let dead = self.dead.get_mut();
-        if !dead.is_empty() && flags & LIVE != 0 && self.slots.get(slot).flags() & LIVE == 0 {
-            dead.revive(new.key);
+        if !dead.is_empty() {
+            dead.before_write(new.key, flags & LIVE != 0);
         }
         if self.values.is_some() {
             self.store_tracked(slot, new, flags);

@@ -225,6 +225,11 @@ impl MergedIndex {
         self.keys.len()
     }
 
+    /// Returns the number of keys that have hidden entries, but nothing that is visible at `now`.
+    pub(super) fn dead_keys(&self, now: u64) -> u64 {
+        ((self.keys.len() - self.vacant.len()) as u64).saturating_sub(self.actual.at(now))
+    }
+
     /// Corrects a count of the live plain values for the keys in the index.
     pub(super) fn corrected(&self, plain_keys: u64, now: u64) -> u64 {
         plain_keys + self.actual.at(now) - self.replaced.at(now)

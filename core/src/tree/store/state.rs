@@ -397,9 +397,9 @@ impl State {
             !more
         };
         if is_stream_key(prefix) {
-            self.walk_past_dead(before, visit);
+            self.walk_past_dead(before, now, visit);
         } else {
-            self.scan_outside_streams(before, visit);
+            self.scan_outside_streams(before, now, visit);
         }
         (rows, more)
     }

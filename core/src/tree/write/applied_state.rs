@@ -24,7 +24,7 @@ use crate::wal::Log;
 /// The maximum number of steps spent on sorting new keys before a walk. No tree needs this many, but the limit ends the
 /// loop if writers add keys as fast as they are sorted.
 const SETTLING_STEPS: usize = 1 << 17;
-/// The same for the steps that look for tombstones, which is enough for 30 million of them.
+/// The same for the steps that look for dead keys, which is enough for 30 million of them.
 const SURVEY_STEPS: usize = 1 << 12;
 /// How long the first attempt to lock several states waits for each. The time doubles up to the second value.
 const LOCK_PATIENCE: (Duration, Duration) = (Duration::from_millis(5), Duration::from_secs(1));
@@ -235,9 +235,9 @@ impl AppliedState {
     }
 
     /// Does the slow parts of a scan in steps, between which writes can be applied.
-    pub(crate) fn prepare_scan(&self, prefix: &[u8], after: Option<&[u8]>, limits: (usize, usize)) {
+    pub(crate) fn prepare_scan(&self, prefix: &[u8], after: Option<&[u8]>, limits: (usize, usize), now: u64) {
         self.settle();
-        let mut page = PageSurvey::new(prefix, after, limits);
+        let mut page = PageSurvey::new(prefix, after, limits, now);
         for _ in 0..SURVEY_STEPS {
             if !self.read().survey_some(&mut page) {
                 return;

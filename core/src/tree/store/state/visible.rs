@@ -126,6 +126,7 @@ impl State {
             let (mut end, mut visited) = (None, 0);
             self.scan_outside_streams(
                 |key| key < prefix || start.is_some_and(|start| key <= start),
+                now,
                 |entry| {
                     if !entry.key().starts_with(prefix) {
                         return false;
@@ -138,8 +139,9 @@ impl State {
                     end.is_none()
                 },
             );
-            let from = HiddenKey::first_of(prefix).max(start.map(HiddenKey::after).unwrap_or_default());
-            self.walk_merged_keys(from, |key| {
+            self.walk_merged_past_dead(prefix, start, now, |key| {
+                #[cfg(test)]
+                super::SCANNED.set(super::SCANNED.get() + 1);
                 let has_plain = || self.find(key).is_some_and(|entry| entry.is_live());
                 key.starts_with(prefix)
                     && end.is_none_or(|end| key <= end)
