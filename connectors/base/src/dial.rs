@@ -1,4 +1,4 @@
-//! Opens TCP connections by name, for every client in Tidewire that runs on the runtime.
+//! Opens TCP connections by name, for every client in Tidewire except librdkafka, which does so itself.
 //!
 //! With a dead name server, the C library takes 5 s for each lookup, which is longer than many callers wait. A lookup
 //! therefore continues when its caller gives up, and a slow answer is kept for the next attempt.
@@ -110,6 +110,25 @@ pub async fn connect(addresses: Vec<SocketAddr>) -> io::Result<TcpStream> {
     }
 }
 
+/// Looks up a host and connects to it within `limit`, for a client that blocks. The lookup has its own time limit.
+///
+/// # Errors
+/// Fails like [`look_up`] and [`connect`].
+pub fn connect_blocking(host: &str, port: u16, limit: Duration) -> io::Result<std::net::TcpStream> {
+    let dial = || {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let stream = runtime
+            .block_on(async { timeout(limit, connect(look_up(host, port).await?)).await??.into_std() });
+        // Dropping it would wait for a lookup that has timed out.
+        runtime.shutdown_background();
+        stream
+    };
+    // The caller's thread may belong to a runtime, and then cannot run another.
+    let stream = std::thread::scope(|scope| scope.spawn(dial).join().expect("dialing does not panic"))?;
+    stream.set_nonblocking(false)?;
+    Ok(stream)
+}
+
 /// Gives the connector addresses that have already been looked up.
 #[derive(Clone)]
 struct KnownAddresses(Vec<SocketAddr>);
@@ -174,5 +193,18 @@ mod tests {
 
         drop(listener);
         assert_eq!(connect(vec![second]).await.unwrap_err().kind(), io::ErrorKind::ConnectionRefused);
+        let blocked = connect_blocking("127.0.0.1", first.port(), ATTEMPT_DELAY);
+        assert_eq!(blocked.unwrap_err().kind(), io::ErrorKind::TimedOut);
+    }
+
+    #[tokio::test]
+    async fn a_client_that_blocks_gets_a_socket_that_blocks() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut stream =
+            connect_blocking("localhost", listener.local_addr().unwrap().port(), PATIENCE).unwrap();
+        let wait = Duration::from_millis(50);
+        stream.set_read_timeout(Some(wait)).unwrap();
+        let began = Instant::now();
+        assert!(io::Read::read(&mut stream, &mut [0]).is_err() && began.elapsed() >= wait / 2);
     }
 }

@@ -9,10 +9,11 @@ use postgres_protocol::authentication::sasl::{
     ChannelBinding, SCRAM_SHA_256, SCRAM_SHA_256_PLUS, ScramSha256,
 };
 use postgres_protocol::message::frontend;
+use tidewire_connectors_base::dial;
 use tidewire_connectors_base::tls::{explain_failure, server_end_point};
 use tidewire_source::SourceError;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::{TcpStream, UnixStream};
+use tokio::net::UnixStream;
 use tokio_postgres::config::{ChannelBinding as BindingMode, Host, SslMode, SslNegotiation};
 
 use super::preflight::replication_advice;
@@ -93,12 +94,9 @@ async fn open(
             return Ok((Box::new(UnixStream::connect(path).await.map_err(broken)?), None));
         }
     };
-    let mut socket = match endpoint.address {
-        Some(address) => TcpStream::connect((address, port)).await,
-        None => TcpStream::connect((name, port)).await,
-    }
-    .map_err(broken)?;
-    socket.set_nodelay(true).map_err(broken)?;
+    // `Hosts` has looked up the name, and tries its addresses in turn.
+    let addresses = Vec::from_iter(endpoint.address.map(|address| (address, port).into()));
+    let mut socket = dial::connect(addresses).await.map_err(broken)?;
     let Some(tls) = connector.tls().map_err(connection_error)? else { return Ok((Box::new(socket), None)) };
 
     if connector.config.get_ssl_negotiation() != SslNegotiation::Direct {

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
-use std::net::{TcpStream, ToSocketAddrs};
 use std::path::PathBuf;
 use std::time::Duration;
 
 use percent_encoding::percent_decode_str;
 use redis::{Cmd, FromRedisValue, Parser, Value, cmd, parse_redis_url};
 use tidewire_cluster::terminal::CommandFailure;
+use tidewire_connectors::dial;
 use tidewire_connectors::tls::{ServerCheck, TlsClient};
 
 const DEFAULT_PORT: u16 = 6379;
@@ -57,12 +57,7 @@ impl RedisAddress {
     }
 
     fn connect(&self, tls: Option<TlsClient>) -> io::Result<Box<dyn Socket>> {
-        let mut socket = Err(io::Error::other("the host has no address"));
-        for address in (self.host.as_str(), self.port).to_socket_addrs()? {
-            socket = socket.or_else(|_| TcpStream::connect_timeout(&address, CONNECT));
-        }
-        let socket = socket?;
-        socket.set_nodelay(true)?;
+        let socket = dial::connect_blocking(&self.host, self.port, CONNECT)?;
         socket.set_read_timeout(Some(SILENCE))?;
         socket.set_write_timeout(Some(SILENCE))?;
         Ok(match tls {

@@ -6,13 +6,13 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
-use std::net::{TcpStream, ToSocketAddrs};
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes};
 use rdkafka::admin::{NewTopic, TopicReplication, TopicResult};
 use rdkafka::error::RDKafkaErrorCode as Code;
 use rdkafka::types::RDKafkaRespErr;
+use tidewire_connectors_base::dial;
 use tidewire_connectors_base::tls::{TlsClient, explain_failure};
 use tidewire_core::error::{SinkError, SinkErrorKind};
 
@@ -160,11 +160,7 @@ impl AdminConnection {
     }
 
     fn log_in_once((host, port): &(String, u16), tls: Option<&TlsClient>, token: &Token) -> io::Result<Self> {
-        let mut tcp = Err(io::Error::other("the name has no address"));
-        for address in (host.as_str(), *port).to_socket_addrs()? {
-            tcp = tcp.or_else(|_| TcpStream::connect_timeout(&address, CONNECT_TIMEOUT));
-        }
-        let tcp = tcp?;
+        let tcp = dial::connect_blocking(host, *port, CONNECT_TIMEOUT)?;
         tcp.set_read_timeout(Some(IO_TIMEOUT))?;
         tcp.set_write_timeout(Some(IO_TIMEOUT))?;
         let mut connection = match tls {
