@@ -8,6 +8,7 @@ pub(crate) mod authorities;
 mod connection_reports;
 mod error_codes;
 pub(crate) mod faults;
+pub(crate) mod fetch_size;
 pub(crate) mod leaders;
 pub(crate) mod login;
 pub(crate) mod lookup;

@@ -10,6 +10,7 @@ use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_source::SourceError;
 
 use super::faults::from_sink_error;
+use super::fetch_size::{FETCH_BYTES, FetchFactor, MESSAGE_OVERHEAD, limit_fetches};
 use crate::config::source::KafkaSourceConfig;
 use crate::config::{KafkaConfig, OWNED, SecurityProtocol};
 
@@ -22,9 +23,6 @@ const OWNED_BY_SOURCE: &[&str] = &[
     "queued.max.messages.kbytes",
 ];
 
-/// The approximate memory overhead of a queued message in the client: its record and five headers.
-const BESIDE: u64 = 512;
-
 /// The property for the maximum size of a batch, in bytes.
 const BATCH_SIZE: &str = "batch.size";
 const BATCH_BYTES: usize = 1_000_000;
@@ -33,15 +31,6 @@ const BATCH_BYTES: usize = 1_000_000;
 const IN_FLIGHT: [&str; 2] = ["max.in.flight.requests.per.connection", "max.in.flight"];
 /// The default and the maximum of that number for an idempotent producer.
 const MOST_IN_FLIGHT: usize = 5;
-
-/// The property for the most bytes that a broker returns at once, and its value for every consumer.
-///
-/// It counts compressed bytes, and the client unpacks a whole response, however full its queue is. JSON often grows
-/// fortyfold then. By default, librdkafka would fetch as much as its queue holds.
-const FETCH_SIZE: &str = "fetch.max.bytes";
-const FETCH_BYTES: u64 = 1 << 20;
-/// A source fetches this part of `queue_bytes` at once, if that is more.
-const FETCHES_IN_QUEUE: u64 = 32;
 
 /// The lower bound of the transaction timeout.
 pub(crate) const SHORTEST_PATIENCE: Duration = Duration::from_secs(15);
@@ -101,20 +90,11 @@ pub(crate) fn consumer(config: &KafkaConfig) -> Result<ClientConfig, SinkError> 
     Ok(client)
 }
 
-/// Sets the size of a fetch, unless the operator has. A larger batch still arrives, in a response of its own.
-fn limit_fetches(config: &KafkaConfig, client: &mut ClientConfig, bytes: u64) {
-    if !config.librdkafka.contains_key(FETCH_SIZE) {
-        // librdkafka refuses a fetch size below this property.
-        let least = client.get("message.max.bytes").and_then(|bytes| bytes.parse().ok());
-        client.set(FETCH_SIZE, bytes.max(least.unwrap_or(0)).to_string());
-    }
-}
-
 /// Returns the configuration of a producer that never drops, skips or reorders a message.
 pub(crate) fn producer(config: &KafkaConfig) -> Result<ClientConfig, SinkError> {
     let mut client = plain(config)?;
     let kbytes = config.queue_bytes.get() / 1_024;
-    let messages = (config.queue_bytes.get() / BESIDE).max(1);
+    let messages = (config.queue_bytes.get() / MESSAGE_OVERHEAD).max(1);
     // The broker says how large a message may be; the batch stays below what brokers take by default.
     // A request carries one batch, so only the bytes limit a batch, and small messages can fill it too.
     // Only the statistics show that a quota throttles the client.
@@ -258,7 +238,7 @@ impl KafkaSourceConfig {
     pub fn client(&self) -> Result<ClientConfig, SourceError> {
         let shared = self.shared();
         let mut client = consumer(&shared).map_err(|error| from_sink_error(&error))?;
-        limit_fetches(&shared, &mut client, FETCH_BYTES.max(self.queue_bytes.get() / FETCHES_IN_QUEUE));
+        limit_fetches(&shared, &mut client, FetchFactor::default().bytes(self));
         // By default, a consumer whose queue was full waits a second before it fetches again.
         client.set("fetch.queue.backoff.ms", "5").set("check.crcs", "true");
         // The brokers answer as soon as they have a message, so this only makes empty answers rarer.
@@ -331,26 +311,6 @@ mod tests {
                 producer(&config.clone().validate().expect("it is allowed")).expect("no file is read");
             assert_eq!(IN_FLIGHT.iter().filter_map(|key| client.get(key)).collect::<Vec<_>>(), ["3"]);
             assert_eq!((in_flight(&client).as_str(), requests_in_flight(&config)), ("3", 3));
-        }
-    }
-
-    #[test]
-    fn a_fetch_is_much_smaller_than_the_queue_unless_the_operator_says_otherwise() {
-        for (queue_mib, property, expected) in [
-            (32, None, 1 << 20),
-            (1, None, 1 << 20),
-            (256, None, 8 << 20),
-            (32, Some((FETCH_SIZE, 5_000_000)), 5_000_000),
-            (32, Some(("message.max.bytes", 3_000_000)), 3_000_000),
-        ] {
-            let mut config = KafkaSourceConfig::new("localhost:9092", "orders");
-            config.queue_bytes = tidewire_core::units::ByteSize::new(queue_mib << 20);
-            config
-                .librdkafka
-                .extend(property.map(|(key, bytes): (&str, u32)| (key.into(), bytes.to_string())));
-            let client = config.client().expect("no file is read");
-            assert_eq!(client.get(FETCH_SIZE), Some(expected.to_string().as_str()));
-            client.create::<rdkafka::consumer::BaseConsumer>().expect("the properties fit together");
         }
     }
 

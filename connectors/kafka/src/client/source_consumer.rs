@@ -14,6 +14,7 @@ use tracing::dispatcher::{self, DefaultGuard, Dispatch};
 
 use super::connection_reports::ConnectionReports;
 use super::faults::{self, ErrorCode, from_sink_error};
+use super::fetch_size::{FetchFactor, FetchMeter, FetchSample};
 use super::login::{OAuthLogin, TokenResult};
 use super::message::KafkaMessage;
 use super::reader::PartitionEdge;
@@ -32,6 +33,7 @@ struct SourceCallbacks {
     login: OAuthLogin,
     connections: Mutex<ConnectionReports>,
     quota: FetchQuota,
+    fetches: Mutex<FetchMeter>,
     /// The IDs that the topic has had since they were last taken.
     topic_ids: Mutex<Vec<String>>,
     /// The epoch of each partition's leader, or -1 if the brokers report none.
@@ -74,6 +76,7 @@ impl ClientContext for SourceCallbacks {
 
     fn stats_raw(&self, statistics: &[u8]) {
         self.quota.read_statistics(statistics);
+        self.fetches.lock().read_statistics(statistics);
     }
 
     fn log(&self, level: RDKafkaLogLevel, facility: &str, message: &str) {
@@ -115,7 +118,7 @@ pub(crate) enum Polled<'a> {
 #[derive(Clone, Copy)]
 pub(crate) enum Purpose {
     /// Reading messages. Such a client also collects the IDs of the topic and the epochs of its leaders.
-    Messages,
+    Messages(FetchFactor),
     /// Looking up where the committed messages end.
     CommittedOffsets,
     /// Looking up where all messages end, including those of open transactions.
@@ -157,7 +160,8 @@ impl SourceConsumer {
     ) -> Result<Self, SourceError> {
         let mut client = config.client()?;
         match purpose {
-            Purpose::Messages => {
+            Purpose::Messages(factor) => {
+                factor.apply(config, &mut client);
                 let contexts =
                     client.get("debug").map_or_else(|| "topic".to_owned(), |more| format!("topic,{more}"));
                 client.set("debug", contexts).set_log_level(RDKafkaLogLevel::Debug);
@@ -265,6 +269,11 @@ impl SourceConsumer {
 
     pub(crate) fn connections(&self) -> MutexGuard<'_, ConnectionReports> {
         self.consumer.context().connections.lock()
+    }
+
+    /// Returns what the client has fetched since the last sample, once that is enough to judge by.
+    pub(crate) fn take_fetch_sample(&self) -> Option<FetchSample> {
+        self.consumer.context().fetches.lock().take_sample()
     }
 
     /// See [`FetchQuota::advice`].

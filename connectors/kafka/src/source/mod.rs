@@ -65,6 +65,7 @@ use crate::audit::awaited_ends::AwaitedEnds;
 use crate::audit::settings;
 use crate::causes;
 use crate::client::admin;
+use crate::client::fetch_size::FetchFactor;
 use crate::client::sharing::caller::CallerHandle;
 use crate::config::source::{KafkaSourceConfig, KafkaStart, OnMissingKey};
 use crate::config::topic_names;
@@ -96,6 +97,7 @@ pub struct KafkaSource {
     reset_ends: AwaitedEnds,
     recent_keys: Arc<Mutex<RecentKeys>>,
     next_comparison: Arc<Mutex<Option<Instant>>>,
+    fetch_factor: Arc<Mutex<FetchFactor>>,
     allows_unclean_elections: AtomicBool,
 }
 
@@ -110,6 +112,7 @@ impl KafkaSource {
             reset_ends: AwaitedEnds::default(),
             recent_keys: Arc::default(),
             next_comparison: Arc::default(),
+            fetch_factor: Arc::default(),
             allows_unclean_elections: AtomicBool::new(false),
         })
     }
@@ -151,6 +154,8 @@ struct RunState {
     recent_keys: Arc<Mutex<RecentKeys>>,
     /// The earliest time at which the reader stops for another comparison of the keys. It outlives the run.
     next_comparison: Arc<Mutex<Option<Instant>>>,
+    /// The size of the reader's fetches. It outlives the run, and the reader changes it only when it ends.
+    fetch_factor: Arc<Mutex<FetchFactor>>,
     /// The timeline when the run started.
     remembered: RememberedRange,
     /// Whether that timeline is damaged. This matters only after a reset, because a source with a position then recalls
@@ -174,6 +179,7 @@ impl RunState {
             reset_ends: AwaitedEnds::default(),
             recent_keys: Arc::default(),
             next_comparison: Arc::default(),
+            fetch_factor: Arc::default(),
             remembered: RememberedRange::decode(ctx.timeline().unwrap_or_default()).unwrap_or_default(),
             is_timeline_damaged: TopicPosition::decode(ctx.timeline().unwrap_or_default())
                 .map_or(true, |left| left.has_lost_history),
@@ -257,6 +263,7 @@ impl Source for KafkaSource {
             reset_ends: self.reset_ends.clone(),
             recent_keys: self.recent_keys.clone(),
             next_comparison: self.next_comparison.clone(),
+            fetch_factor: self.fetch_factor.clone(),
             ..RunState::new(&self.config, ctx)
         });
         let _end_threads = run.ended.clone().drop_guard();

@@ -14,6 +14,7 @@ use super::connection::{Connection, SLOW_TIME, place_of};
 use super::history::TopicHistory;
 use super::own_messages::OwnMessages;
 use super::position::TopicPosition;
+use crate::client::fetch_size::FetchFactor;
 use crate::client::message::KafkaMessage;
 use crate::client::source_consumer::{POLL_TIME, Polled, Purpose};
 
@@ -98,7 +99,7 @@ pub(super) fn read(
     offsets: &[Range<i64>],
     mut visit: impl FnMut(&KafkaMessage<'_>) -> ControlFlow<()>,
 ) -> Result<Vec<String>, SourceError> {
-    let connection = Connection::open(run.clone(), Purpose::Messages)?;
+    let connection = Connection::open(run.clone(), Purpose::Messages(FetchFactor::default()))?;
     connection.consumer.assign(&offsets.iter().map(|range| range.start).collect::<Vec<_>>())?;
     let (mut is_done, mut last_progress): (Vec<bool>, _) =
         (offsets.iter().map(Range::is_empty).collect(), Instant::now());

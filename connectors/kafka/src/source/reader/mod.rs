@@ -143,7 +143,7 @@ impl PartitionReader {
     }
 
     /// Reads until the run ends. Returns `Ok` if a new run has to continue, because the topic has more partitions,
-    /// the tree was blocked, or its keys have to be compared with the topic.
+    /// the tree was blocked, its keys have to be compared with the topic, or the fetches need another size.
     pub(super) fn read(mut self, sender: &ChunkSender) -> Result<(), SourceError> {
         let mut wait = Duration::ZERO;
         while !self.run.has_ended()
@@ -162,9 +162,26 @@ impl PartitionReader {
                 break;
             }
             outcome?;
+            if self.choose_fetch_size() {
+                break;
+            }
             wait = POLL_TIME;
         }
         Ok(())
+    }
+
+    /// Returns whether the next run has to fetch another amount at once.
+    fn choose_fetch_size(&self) -> bool {
+        let Some(sample) = self.connection.consumer.take_fetch_sample() else { return false };
+        let (RunState { config, topic, .. }, ends) = (&*self.run, self.run.lag.ends());
+        // A new run would read the old messages in advance again, which costs more than larger fetches save.
+        let unread = ends.iter().zip(self.batcher.next()).filter(|_| self.history.is_none());
+        let unread = unread.map(|(end, next)| u64::try_from(end - next).unwrap_or(0)).sum();
+        let mut factor = self.run.fetch_factor.lock();
+        let Some(better) = sample.better_factor(config, *factor, unread) else { return false };
+        tracing::debug!(topic, bytes = better.bytes(config), "changing the size of a fetch");
+        *factor = better;
+        true
     }
 
     fn note_remembered_range(&mut self) {
@@ -382,7 +399,8 @@ fn connect(
     stored: Option<&TopicPosition>,
     is_reset: bool,
 ) -> Result<(Connection, Vec<Range<i64>>), SourceError> {
-    let connection = Connection::open(run.clone(), Purpose::Messages)?;
+    let factor = *run.fetch_factor.lock();
+    let connection = Connection::open(run.clone(), Purpose::Messages(factor))?;
     let offsets = connection.offsets(stored.map_or(0, |position| position.next().len()))?;
     match stored {
         Some(position) if position.clone().resume(&offsets).is_err() => {

@@ -8,6 +8,7 @@ use tidewire_source::testing::SourceRig;
 use tidewire_source::{Source, SourceContext};
 
 use super::*;
+use crate::client::fetch_size::FetchFactor;
 use crate::source::position::content_check;
 use crate::{KafkaSource, KafkaSourceConfig, KafkaStart};
 
@@ -120,7 +121,9 @@ impl Source for AbandoningProbe {
         let run = Arc::new(RunState::new(&self.0, ctx));
         // The deadlock depends on a race between the client's threads.
         for _ in 0..40 {
-            Connection::open(run.clone(), Purpose::Messages)?.consumer.assign(&[0; 8])?;
+            Connection::open(run.clone(), Purpose::Messages(FetchFactor::default()))?
+                .consumer
+                .assign(&[0; 8])?;
         }
         Err(SourceError::halt("closed"))
     }

@@ -9,6 +9,7 @@ use tidewire_source::testing::SourceRig;
 use tidewire_source::testing::conformance::{SourceFixture, check_source};
 
 use super::super::real_brokers::{Brokers, Right};
+use super::super::traffic::proxy::Proxy;
 use super::{TIMEOUT, TopicWriter, changed_keys, start, wait_for};
 use crate::source::gap_fixture::{FirstLookup, LiveGaps};
 use crate::{KafkaSource, KafkaSourceConfig, OnMissingKey};
@@ -324,4 +325,22 @@ async fn needs_kafka_a_short_run_learns_the_retention() {
     let mut rig = SourceRig::new().await;
     rig.start(FirstLookup(KafkaSourceConfig::new(&brokers.address, &brokers.topic))).await;
     assert_eq!(rig.wait_halted().await, "true");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_fetches_grow_for_a_backlog_on_a_distant_broker_and_each_message_arrives_once() {
+    let (brokers, writer) = topic("source-distant", 1).await;
+    let (keys, value) = (Vec::from_iter((0..600).map(|number| format!("{number:03}"))), vec![b'v'; 100_000]);
+    writer.send(keys.iter().map(|key| writer.record(0).key(key.as_bytes()).payload(&value[..])));
+    let proxy = Proxy::with_delay(&brokers.address, std::time::Duration::from_millis(200));
+    let rig = start(KafkaSourceConfig::new(proxy.address(), &brokers.topic)).await;
+    // Each wait has a time limit of its own, which a busy machine needs.
+    for key in keys.iter().skip(49).step_by(50) {
+        wait_for(&rig, key).await;
+    }
+    assert_eq!(changed_keys(&rig).await, keys);
+    let largest = proxy.traffic().largest_response;
+    assert!((3 << 20..5 << 20).contains(&largest), "the largest response had {largest} bytes");
+    brokers.delete_topic().await;
 }

@@ -8,6 +8,7 @@ use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
 use tokio::time::Instant;
 
 use super::PATIENCE;
+use crate::client::fetch_size::FetchFactor;
 use crate::client::reader::{PartitionRead, TopicReader};
 use crate::client::sharing::caller::CallerHandle;
 use crate::client::source_consumer::{POLL_TIME, Polled, Purpose, SourceConsumer};
@@ -31,8 +32,12 @@ fn peak_mib() -> usize {
 fn read_slowly(client: &str, brokers: &str, topic: &str) {
     let (before, deadline) = (peak_mib(), Instant::now() + PATIENCE);
     if client == "source" {
-        let consumer =
-            SourceConsumer::open(&KafkaSourceConfig::new(brokers, topic), topic, Purpose::Messages).unwrap();
+        let consumer = SourceConsumer::open(
+            &KafkaSourceConfig::new(brokers, topic),
+            topic,
+            Purpose::Messages(FetchFactor::default()),
+        )
+        .unwrap();
         consumer.assign(&[0; PARTITIONS as usize]).unwrap();
         while !matches!(consumer.poll(POLL_TIME).unwrap(), Polled::Message(_)) {
             assert!(Instant::now() < deadline, "no message arrives");

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use rdkafka::types::RDKafkaApiKey as Api;
@@ -14,6 +15,7 @@ pub(crate) struct Traffic {
     /// The number of new connections. With SASL, each would be a login.
     pub(crate) connections: usize,
     pub(crate) bytes_from_broker: usize,
+    pub(crate) largest_response: usize,
     pub(crate) bytes_to_broker: usize,
     requests: BTreeMap<i16, usize>,
 }
@@ -33,6 +35,11 @@ pub(crate) struct Proxy {
 impl Proxy {
     /// Starts a proxy for the broker that listens on, and advertises, an address such as `127.0.0.1:9092`.
     pub(crate) fn start(broker: &str) -> Self {
+        Self::with_delay(broker, Duration::ZERO)
+    }
+
+    /// Like [`start`](Self::start), for a distant broker whose responses each take `delay` longer.
+    pub(crate) fn with_delay(broker: &str, delay: Duration) -> Self {
         let broker: SocketAddr = broker.parse().unwrap();
         let listener = TcpListener::bind((broker.ip(), 0)).unwrap();
         let (address, traffic) = (listener.local_addr().unwrap(), Arc::<Mutex<Traffic>>::default());
@@ -49,7 +56,11 @@ impl Proxy {
                     sent.bytes_to_broker += request.len();
                 });
                 relay(&server, &client, move |response| {
-                    traffic.lock().bytes_from_broker += response.len();
+                    std::thread::park_timeout(delay);
+                    let mut traffic = traffic.lock();
+                    traffic.bytes_from_broker += response.len();
+                    traffic.largest_response = traffic.largest_response.max(response.len());
+                    drop(traffic);
                     replace_address(response, broker, address);
                 });
             }
