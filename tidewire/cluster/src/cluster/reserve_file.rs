@@ -74,8 +74,9 @@ impl ReserveFile {
         is_removed
     }
 
-    /// Offers the file to a partial snapshot, if the disk is so full that it would otherwise be removed.
-    pub(super) fn lend(&self, space: &DiskSpace) {
+    /// Offers the file to a partial snapshot, if the disk is so full that it would otherwise be removed. Returns whether
+    /// it did.
+    pub(super) fn lend(&self, space: &DiskSpace) -> bool {
         let path = self.root.join(RESERVE_FILE);
         let length = || self.disk.open(&path, OpenMode::Read)?.len();
         if space.free().is_some_and(|free| free < self.bytes / 2)
@@ -83,7 +84,9 @@ impl ReserveFile {
         {
             self.is_complete.store(false, Ordering::Relaxed);
             space.lend_file(path, bytes);
+            return true;
         }
+        false
     }
 
     /// Creates the file if it is missing and the disk has room for it.

@@ -201,7 +201,7 @@ impl LogRetention {
         outlooks.sort_by_key(|outlook| Reverse(outlook.freed_bytes));
         let awaits_operator =
             |outlook: &LogOutlook| outlook.freed_bytes > 0 && self.is_collector_off(&outlook.log.tree);
-        let awaits_operator = outlooks.iter().any(awaits_operator);
+        let mut needs_reserve = outlooks.iter().any(awaits_operator);
         for LogOutlook { log, freed_bytes, covered_bytes, .. } in outlooks {
             // Until writes stop, snapshots have to free about as much as they write.
             let may_snapshot = freed_bytes > covered_bytes
@@ -210,9 +210,10 @@ impl LogRetention {
                 continue;
             }
             let _turn = log.collecting.lock().await;
+            let mut was_lent = false;
             if let Some(file) = volume.reserve_file.clone().filter(|_| space.is_full()) {
                 let space = space.clone();
-                self.context.tasks.blocking(move || file.lend(&space)).await?;
+                was_lent = self.context.tasks.blocking(move || file.lend(&space)).await?;
             }
             let options = PassOptions { dry_run: false, may_snapshot, wal_retention: log.bounds.age() };
             let first = log.tree.bounds().first;
@@ -221,12 +222,14 @@ impl LogRetention {
             // A pass that lacked room for a snapshot may have made that room.
             let has_trimmed = log.tree.bounds().first > first;
             if !has_trimmed {
+                // If another program has taken the last space during this pass, the next one gets the file first.
+                needs_reserve |= was_lent && collected.is_err();
                 outcome = outcome.and(collected.map(drop));
             }
             self.measure(volume, has_trimmed).await?;
         }
         // The next pass, which may be an operator's, then has free space.
-        if outcome.is_err() || awaits_operator {
+        if needs_reserve {
             self.release_reserve(volume).await?;
         }
         outcome
