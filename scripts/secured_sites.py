@@ -31,11 +31,15 @@ def wait_for(what: str, condition: Callable[[], object]) -> None:
         sys.exit(f"timed out waiting for {what}")
 
 
+def environment_for(folder: Path) -> dict[str, str]:
+    """Returns the environment in which a command uses the profile in the operator's `folder`."""
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("TIDEWIRE_")}
+    return {**environment, "TIDEWIRE_PROFILE": str(folder / "profile.toml")}
+
+
 def attempt(binary: Path, folder: Path, *arguments: str | Path) -> subprocess.CompletedProcess[str]:
     """Runs a command with the profile in the operator's `folder`."""
-    environment = {name: value for name, value in os.environ.items() if not name.startswith("TIDEWIRE_")}
-    environment["TIDEWIRE_PROFILE"] = str(folder / "profile.toml")
-    return subprocess.run([binary, *arguments], env=environment, capture_output=True, text=True, timeout=180, check=False)
+    return subprocess.run([binary, *arguments], env=environment_for(folder), capture_output=True, text=True, timeout=180, check=False)
 
 
 def command(binary: Path, folder: Path, *arguments: str | Path) -> str:
