@@ -34,6 +34,7 @@ pub use batches::{HeldPartStatus, SagaStatus};
 pub use comparisons::ComparisonStatus;
 pub use consumers::UnattendedConsumerStatus;
 pub use edges::{EdgeProblem, EdgeState, EdgeStatus, EdgeSummary};
+pub(crate) use edges::{links_with, sort_edges};
 pub use homes::{HomeMove, HomeStatus};
 pub use listen::{ListenStatus, RefusedStatus};
 pub use mailbox::MailboxStatus;
@@ -160,6 +161,10 @@ pub struct TreeStatus {
     pub features: Vec<String>,
     /// The number of live entries.
     pub entries: u64,
+    /// The number of those that are keys of users, which leaves out the entries of streams and consumers. `None` in the
+    /// status of a release before 0.7.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keys: Option<u64>,
     /// For each origin, the HLC timestamp up to which its writes are applied here.
     pub frontier: BTreeMap<String, String>,
     /// For each origin, how far its writes have reached every site.

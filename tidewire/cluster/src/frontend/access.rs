@@ -102,8 +102,17 @@ impl Caller<'_> {
         matches!(self, Self::Token(token) if !token.trees.is_empty())
     }
 
-    /// Removes everything from a status that could name a tree outside the caller's access.
+    /// Returns the caller's role.
+    pub fn role(&self) -> Role {
+        match self {
+            Self::Unrestricted => Role::Admin,
+            Self::Token(token) => token.role,
+        }
+    }
+
+    /// Removes everything from a status that could name a tree outside the caller's access, and adds the caller's role.
     pub fn narrow(&self, status: &mut Status) {
+        status.role = Some(self.role());
         if self.is_limited() {
             status.restrict_to(&|tree| self.sees(tree));
         }

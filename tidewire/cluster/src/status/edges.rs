@@ -1,10 +1,11 @@
 //! [`EdgeStatus`]: what a hub knows about one of its edge sites, and how a status is cut down to a page of them.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::Status;
+use super::{Direction, PeerStatus, Status};
 
 /// Whether an edge site is in touch with this hub, with the most pressing state first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
@@ -73,6 +74,44 @@ pub struct EdgeStatus {
     pub needs_attention: bool,
 }
 
+impl EdgeStatus {
+    /// Describes an edge site by nothing but its state and its links.
+    pub(crate) fn of_links(id: String, state: EdgeState, links: &[PeerStatus]) -> Self {
+        // A link without records to send can still lag by the bytes of other origins, which it will pass over.
+        let waiting = links.iter().filter(|link| link.direction == Direction::Send && link.lag.entries > 0);
+        Self {
+            id,
+            state,
+            release: None,
+            last_contact_ms: links.iter().filter_map(|link| link.last_ack).max(),
+            unsent_bytes: waiting.map(|link| link.lag.bytes).sum(),
+            reads: Vec::new(),
+            certificate_expires_ms: None,
+            problems: Vec::new(),
+            settings_number: 0,
+            pending: Vec::new(),
+            refusal: None,
+            needs_attention: false,
+        }
+    }
+}
+
+/// Sorts edge sites with the most pressing first. Absent ones are in the order of their backlogs, and then of their absences.
+pub(crate) fn sort_edges(sites: &mut [EdgeStatus]) {
+    sites.sort_by_cached_key(|site| {
+        let is_absent = site.state != EdgeState::Connected;
+        let absence = is_absent.then_some((Reverse(site.unsent_bytes), site.last_contact_ms));
+        let pressure = (site.state.min(EdgeState::Away), Reverse(site.needs_attention), site.state);
+        (pressure, absence, site.id.clone())
+    });
+}
+
+/// Returns the links with one peer. `links` must be sorted by peer.
+pub(crate) fn links_with<'a>(links: &'a [PeerStatus], peer: &str) -> &'a [PeerStatus] {
+    let rest = &links[links.partition_point(|link| link.id.as_str() < peer)..];
+    &rest[..rest.partition_point(|link| link.id == peer)]
+}
+
 /// A problem that an edge site reports about itself.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[non_exhaustive]
@@ -115,6 +154,17 @@ impl EdgeSummary {
 }
 
 impl Status {
+    /// Keeps only the edge sites that have a link in this status, and of those only the state and what the links show.
+    #[cfg(feature = "server")]
+    pub(super) fn restrict_edges_to_links(&mut self) {
+        let restricted = self.edges.drain(..).filter_map(|edge| {
+            let links = links_with(&self.peers, &edge.id);
+            (!links.is_empty()).then(|| EdgeStatus::of_links(edge.id, edge.state, links))
+        });
+        self.edges = restricted.collect();
+        sort_edges(&mut self.edges);
+    }
+
     /// Keeps `limit` of the edge sites whose names contain `search`, after skipping `offset`. An exact match comes first.
     /// The other edge sites lose their links, settings and own trees.
     #[doc(hidden)]

@@ -9,6 +9,7 @@ use super::{
     ListenStatus, Member, MemoryStatus, NodeStatus, PeerStatus, ProblemSeverity, SharedSettings,
     ShutdownReport, SinkStatus, SourceStatus, TreeStatus, ValueStatus,
 };
+use crate::config::Role;
 use crate::retirement::RetirementStatus;
 
 /// The state of a site at one moment, as returned by [`Cluster::status`](crate::Cluster::status) and by `/v1/status`.
@@ -113,6 +114,9 @@ pub struct Status {
     /// The number of secrets that the site accepts for the token of the request. Only the HTTP API sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub token_secrets: Option<usize>,
+    /// The role of the request's token, which is `admin` if the site needs none. Only the HTTP API sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role: Option<Role>,
 }
 
 impl Status {
@@ -145,7 +149,7 @@ impl Status {
         self.sources.retain(|source| sees(&source.tree));
         (self.node, self.last_shutdown) = (None, None);
         self.members.clear();
-        self.edges.clear();
+        self.restrict_edges_to_links();
         self.listen.refused.clear();
         self.health.reasons.clear();
     }

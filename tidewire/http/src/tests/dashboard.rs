@@ -80,5 +80,6 @@ async fn pages_share_a_status_and_the_history_and_need_the_token() {
     let status = server.send("GET /v1/status?recent=true", &token, b"").json();
     assert_eq!(status["health"]["reasons"], serde_json::json!([]));
     assert_eq!(status["problems"], serde_json::json!([]));
+    assert_eq!(status["role"], "read");
     server.stop().await;
 }

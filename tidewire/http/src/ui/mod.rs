@@ -19,6 +19,7 @@ use files::{PageFile, is_opened};
 pub(super) use files::{asks_for_page, page};
 use parking_lot::Mutex;
 use tidewire_cluster::Cluster;
+use tidewire_cluster::config::Role;
 use tidewire_cluster::frontend::access::Caller;
 use tidewire_cluster::status::Status;
 use tidewire_core::error::Error;
@@ -62,7 +63,7 @@ pub(super) fn check_page(parts: &Parts, host: Option<&Authority>, config: &HttpC
     if is_opened(parts) { Ok(()) } else { browsers::check_page(parts, host, config) }
 }
 
-/// A status, and its JSON for callers who may see all of it.
+/// A status, and its JSON for admins.
 struct Taken {
     at: Instant,
     status: Status,
@@ -161,9 +162,11 @@ impl Api {
         let taken = shared.insert(fresh.unwrap_or_else(|| {
             let mut status = self.site.status();
             status.listen.http.get_or_insert_with(|| self.config.address.to_string());
+            status.role = Some(Role::Admin);
             Taken { at: Instant::now(), status, json: OnceLock::new() }
         }));
-        if !caller.is_limited() && (query.edges.is_none() || taken.status.edges.is_empty()) {
+        let is_admin = caller.role() == Role::Admin && !caller.is_limited();
+        if is_admin && (query.edges.is_none() || taken.status.edges.is_empty()) {
             let encode = || serde_json::to_vec(&taken.status).expect("plain data always serializes").into();
             return json_body(taken.json.get_or_init(encode).clone());
         }

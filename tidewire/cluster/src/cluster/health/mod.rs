@@ -104,6 +104,7 @@ impl Cluster {
             backup,
             latency,
             token_secrets: None,
+            role: None,
         }
     }
 
@@ -315,6 +316,7 @@ impl Cluster {
             interest: tree.interest().prefixes().iter().map(|prefix| lossy(prefix)).collect(),
             features: tree.features().into_iter().map(str::to_owned).collect(),
             entries: size.entries,
+            keys: Some(tree.local_view(|view| view.key_count())),
             frontier: by_origin(tree, &tree.frontier()),
             stable: stable_status(tree),
             sites_without_report: sites_without_report(tree),

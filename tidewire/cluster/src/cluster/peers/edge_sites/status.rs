@@ -1,6 +1,5 @@
 //! Describes the edge sites of a hub, and turns what is wrong with them into one problem for each cause.
 
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidewire_core::id::ClusterId;
@@ -15,8 +14,8 @@ use crate::metrics::EdgeSeries;
 use crate::status::causes::{self, edges as edge_causes};
 use crate::status::problem_kinds::{LINK_REFUSED, LINK_STALLED};
 use crate::status::{
-    Direction, EdgeProblem, EdgeState, EdgeStatus, EdgeSummary, Ending, Facts, HealthProblem, PeerState,
-    PeerStatus, ProblemSubject,
+    EdgeProblem, EdgeState, EdgeStatus, EdgeSummary, Ending, Facts, HealthProblem, PeerState, PeerStatus,
+    ProblemSubject, links_with, sort_edges,
 };
 
 const DAY_SECONDS: u64 = 24 * 3_600;
@@ -46,8 +45,7 @@ impl Links {
         let (mut edges, unknown) =
             (EdgeSites { sites: Vec::new(), ahead: Vec::new(), now_ms }, EdgeRecord::default());
         for (id, _) in state.roll.peers().filter(|(_, peer)| peer.dial == Dial::In) {
-            let first = links.partition_point(|link| link.id.as_str() < id.as_str());
-            let own = &links[first..first + links[first..].partition_point(|link| link.id == id.as_str())];
+            let own = links_with(links, id.as_str());
             let record = state.edges.by_site.get(id).unwrap_or(&unknown);
             let Some(entry) = state.roll.get(id).filter(|entry| !entry.is_ignored) else { continue };
             let mut site = describe(id, entry, record, own, &self.context.id);
@@ -99,15 +97,10 @@ fn describe(
         matches!(link.state, PeerState::Refused | PeerState::FellOff | PeerState::Waiting)
     };
     let rights = entry.peer().into_iter().flat_map(|peer| &peer.rights);
-    let outgoing = links.iter().filter(|link| link.direction == Direction::Send);
     EdgeStatus {
-        id: id.to_string(),
-        state,
         release: record
             .has_called
             .then(|| if is_old { OLD_RELEASE.to_owned() } else { report.release.clone() }),
-        last_contact_ms: links.iter().filter_map(|link| link.last_ack).max(),
-        unsent_bytes: outgoing.map(|link| link.lag.bytes).sum(),
         reads: rights.filter(|right| right.read && !right.write).map(|right| right.tree.clone()).collect(),
         certificate_expires_ms: record.certificate_expires_ms,
         settings_number: record.number,
@@ -115,6 +108,7 @@ fn describe(
         needs_attention: refusal.is_some() || !problems.is_empty() || links.iter().any(is_broken),
         problems,
         refusal,
+        ..EdgeStatus::of_links(id.to_string(), state, links)
     }
 }
 
@@ -234,10 +228,7 @@ impl EdgeSites {
             .iter_mut()
             .filter(|site| overdue.contains(&site.id))
             .for_each(|site| site.state = EdgeState::Overdue);
-        sites.sort_by_key(|site| {
-            let silent_since = site.last_contact_ms.filter(|_| site.state != EdgeState::Connected);
-            (site.state.min(EdgeState::Away), Reverse(site.needs_attention), site.state, silent_since)
-        });
+        sort_edges(&mut sites);
         sites
     }
 
