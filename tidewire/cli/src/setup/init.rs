@@ -58,6 +58,7 @@ pub fn init(args: &InitArgs, out: &mut dyn Write) -> Result<(), CommandFailure> 
     writeln!(out, "{table}\nStart each site:")?;
     args.sites.iter().try_for_each(|site| site_folder::print_start(&profile, site, out))?;
     site_folder::print_service(out)?;
+    print_dashboards(&profile, out)?;
     writeln!(out, "\nThen, on this machine:")?;
     writeln!(out, "  export TIDEWIRE_PROFILE={}", shell_word(&std::path::absolute(&profile.file)?))?;
     if args.trees.is_empty() {
@@ -75,6 +76,17 @@ pub fn init(args: &InitArgs, out: &mut dyn Write) -> Result<(), CommandFailure> 
         print_undecided_trees(&template.created_trees, out)?;
     }
     Ok(())
+}
+
+fn print_dashboards(profile: &Profile, out: &mut dyn Write) -> std::io::Result<()> {
+    writeln!(out, "\nOpen a site's dashboard in a browser, and sign in with the token in its file:")?;
+    for site in &profile.sites {
+        if let Some(token) = &site.token_file {
+            writeln!(out, "  {}/  {}", site.url, profile.path(token).display())?;
+        }
+    }
+    let authority = profile.path(AUTHORITY).join("ca.crt");
+    writeln!(out, "The browser warns about the certificate until you import {}.", authority.display())
 }
 
 /// Explains the choice for trees that will refuse locks and pops. It is the operator's, because a home cannot be removed.
