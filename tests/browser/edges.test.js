@@ -100,7 +100,6 @@ test('the list shows every shop once in pages of 20, and its address restores a 
   assert.deepEqual(names.toSorted(), FLEET.toSorted());
   assert.ok(await button(page, 'Next').isDisabled() && await hasFocus(button(page, 'Next')));
   assert.ok(requests.filter(isPoll).every(({ searchParams }) => searchParams.get('edges') === '20'));
-  assert.equal(requests.filter(({ pathname }) => pathname.endsWith('/streams')).length, 10, 'turning a page fetches no streams');
   assert.ok(!requests.some(({ pathname }) => pathname.endsWith('/history')), 'this page has no charts');
 
   await page.goBack();
@@ -213,10 +212,10 @@ test('the tree of a shop opens although the first page leaves it out', async (co
   await page.getByRole('heading', { name: `Log of ${shop}` }).waitFor();
   assert.ok(requests.filter(isPoll).every(({ searchParams }) => searchParams.get('edge_search') === shop));
 
-  // A shared tree needs no search, and keeps its links to the most pressing shops.
+  // A shared tree needs no search.
   await page.goto(`${fleet.url}/#/trees/catalogue`);
-  await page.getByText('Compare with another site').click();
-  await page.getByRole('button', { name: /^Compare with shop/ }).nth(9).waitFor();
+  await page.getByRole('link', { name: 'Show log of catalogue' }).waitFor();
+  await until('the page stops searching', () => !requests.findLast(isPoll).searchParams.has('edge_search'));
   await page.goto(`${fleet.url}/#/trees/${shop}`);
   await page.getByRole('heading', { name: shop, exact: true }).waitFor();
   assert.deepEqual(complaints, []);

@@ -78,13 +78,14 @@ test('a peer that is gone and holds a gigabyte of the log is named with what it 
   const value = 'x'.repeat(1_000_000);
   for (let number = 0; number < 1_000; number += 1) await near.put('orders', `order-${number % 10}`, value);
   const { page } = await openPage(browser, near.url);
-  await page.locator('.down').getByRole('row', { name: /^us-east .* 95\d MiB/ }).getByRole('button', { name: 'Seal site' }).click();
+  const row = page.locator('.down').getByRole('row', { name: /^us-east .* 95\d MiB/ });
+  await row.getByText('If us-east is permanently lost').click();
+  await row.getByRole('button', { name: 'Seal site' }).click();
   await page.getByText(`tidewire peers seal us-east --url ${near.url}`).waitFor();
   await page.getByRole('dialog').getByRole('button', { name: 'Seal site' }).click();
-  await page.getByText('Done.').waitFor();
+  await page.getByText(/^Sealed us-east, and released .* of log/).waitFor();
   await page.getByRole('button', { name: 'Close' }).click();
-  await page.getByText('No problems').waitFor();
-  await page.locator('.down').waitFor({ state: 'detached' });
+  await page.locator('#state').getByText('1 site sealed').waitFor();
   await picture(page, 'sealed');
 });
 
@@ -110,7 +111,7 @@ test('a record that is refused is named by its origin, and can be given up', asy
   await page.keyboard.press('Escape');
   await row.getByRole('button', { name: 'Drop' }).click();
   await page.getByRole('dialog').getByRole('button', { name: 'Drop' }).click();
-  await page.getByText('Done.').waitFor();
+  await page.getByText('It will never be applied on this site.').waitFor();
   await until('it is gone', async () => !(await near.status()).peers.some((link) => link.dead_letters));
 });
 

@@ -51,6 +51,7 @@ test('the map of two sites shows a sink, the tables of a source, and the lag of 
   await sites[1].kill();
   await sites[0].put('orders', 'order-1', 'paid');
   await node(page, 'us-east').and(page.locator('.bad')).getByText(/records? behind/).waitFor();
+  await page.getByText('If us-east is permanently lost').click();
   await page.locator('.down button.danger', { hasText: 'Retire site' }).waitFor();
   assert.equal(await page.locator('button.danger', { hasText: 'Reconnect' }).count(), 0);
 

@@ -1,9 +1,9 @@
-// Tests how the dashboard shows the nodes of a site, and hands the site over.
+// Tests how the dashboard shows the nodes of a site, hands the site over, and follows a failover.
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { after, before, test } from 'node:test';
-import { Site, openBrowser, openPage, picture, until } from './servers.js';
+import { Site, openBrowser, openPage, picture, until, visit } from './servers.js';
 
 let browser;
 let a;
@@ -65,4 +65,16 @@ test('each problem of a node is listed once, and a missing standby is pointed ou
   await page.getByText('No standby').waitFor();
   assert.deepEqual(complaints, []);
   await context.close();
+});
+
+test('the page of a standby outlasts the loss of the owner, and names the new one', async (context) => {
+  const nodes = async () => (await a.send('GET', '/v1/admin/nodes')).json();
+  await until('one node stands by', async () => (await nodes().catch(() => undefined))?.standbys.length > 0);
+  const [lost, standby, name] = (await nodes()).owner.name === 'a' ? [a, b, 'b'] : [b, a, 'a'];
+  const page = await visit(context, browser, standby.url);
+  await page.getByRole('row', { name: new RegExp(`^${name} standby`) }).waitFor();
+  await lost.kill();
+  await page.getByRole('row', { name: new RegExp(`^${name} owner serving`) }).waitFor();
+  await page.locator('#stale').waitFor({ state: 'hidden' });
+  await page.getByText('The last takeover took').waitFor();
 });

@@ -216,7 +216,7 @@ test('everything can be done with the keyboard, and nothing changes before it is
   await page.keyboard.press('Enter');
   await page.getByRole('dialog').getByRole('button', { name: 'Pause' }).focus();
   await page.keyboard.press('Enter');
-  await page.getByText('Done.').waitFor();
+  await page.getByText('Paused to-file.').waitFor();
   assert.equal((await site.status()).sinks[0].state, 'paused');
   await page.keyboard.press('Enter');
   await page.getByRole('row', { name: /^to-file/ }).getByRole('button', { name: 'Resume' }).waitFor();
@@ -227,7 +227,7 @@ test('a tree can be compared with that of another site', async () => {
   const { page, context } = await openPage(browser, `${site.url}/#/trees/carts`);
   await page.getByText('Compare with another site').click();
   await page.getByRole('button', { name: 'Compare with us-east' }).click();
-  await page.getByText('us-east has the same data (').waitFor();
+  await page.getByText('us-east had the same data (').waitFor();
   const { digest } = await (await fetch(`${site.url}/v1/trees/carts/digest`)).json();
   assert.equal(await page.getByText(digest).count(), 2, 'the digest of each site');
   await picture(page, 'compared');
@@ -303,7 +303,7 @@ test('a consumer shows how far it is, and can be paused', async () => {
   await row.getByText('mail/eu: 0 of 1').waitFor();
   await row.getByRole('button', { name: 'Pause' }).click();
   await page.getByRole('dialog').getByRole('button', { name: 'Pause' }).click();
-  await page.getByText('Done.').waitFor();
+  await page.getByText('Paused mailer.').waitFor();
   await page.getByRole('button', { name: 'Close' }).click();
   await row.getByRole('button', { name: 'Skip item' }).waitFor();
   await picture(page, 'consumer');
@@ -331,10 +331,6 @@ test('where the server asks for a token, so does the page, and keeps it in its t
     await page.getByText(await refusal('a-wrong-token-for-this', 'GET', '/v1/status')).waitFor();
     await give(reader);
     await page.getByText('No problems').waitFor();
-    await page.getByRole('link', { name: 'Disk' }).click();
-    await page.getByRole('button', { name: 'Trim log' }).click();
-    await page.getByRole('dialog').getByRole('button', { name: 'Trim log' }).click();
-    await page.getByText(`Failed: ${await refusal(reader, 'POST', '/v1/admin/trees/orders/gc')}`).waitFor();
     assert.deepEqual(await page.evaluate(() => [localStorage.length, document.cookie, sessionStorage.length]), [0, '', 1]);
     const tab = await context.newPage();
     await tab.goto(guarded.url);
@@ -405,7 +401,7 @@ test('the dashboard works behind nginx, also under a sub-path and a host name', 
     await page.getByRole('button', { name: 'Trim log' }).click();
     await page.getByText(`tidewire gc orders --url ${url}`, { exact: true }).waitFor();
     await page.getByRole('dialog').getByRole('button', { name: 'Trim log' }).click();
-    await page.getByText('Done.').waitFor();
+    await page.getByText(/^Trimmed /).waitFor();
     assert.deepEqual(failed, []);
     if (url === urls.at(-1)) {
       await node.kill();

@@ -41,6 +41,9 @@ export const listening = (server) => new Promise((done, failed) => {
   server.once('error', failed).listen(0, HOST, () => done(server.address().port));
 });
 
+/** The secret of a token from `addToken`. */
+export const secretOf = (name) => `the-secret-of-the-token-${name}`;
+
 /** One site. `more` is the rest of its configuration. */
 export class Site {
   constructor(id) {
@@ -65,6 +68,11 @@ export class Site {
 
   async start(more = '', listen = '') {
     this.configure(more, listen);
+    return this.launch(() => fetch(`${this.url}/readyz?sinks=false`).then((answer) => answer.status !== 503, () => false));
+  }
+
+  /** Runs the server with the file `config`, and waits until `isServing` says yes. */
+  async launch(isServing) {
     const log = openSync(join(this.dir, 'log'), 'a');
     this.process = spawn(TIDEWIRE, ['serve', '-c', this.config], { stdio: ['ignore', 'ignore', log] });
     closeSync(log);
@@ -74,7 +82,7 @@ export class Site {
     ended.then(() => { isOver = true; });
     await until(`${this.id} serves`, async () => {
       if (isOver) throw new Error(readFileSync(join(this.dir, 'log'), 'utf8'));
-      return fetch(`${this.url}/readyz?sinks=false`).then((answer) => answer.status !== 503, () => false);
+      return isServing();
     }, 2 * PATIENCE);
     return this;
   }
@@ -85,13 +93,31 @@ export class Site {
     await this.ended;
   }
 
+  /**
+   * Gives the site a token, and returns its section of the configuration. The site's own requests use the one called `admin`.
+   * @param {string} name
+   * @param {string} role
+   * @param {string[]} [trees]
+   */
+  addToken(name, role, trees) {
+    writeFileSync(join(this.dir, name), secretOf(name), { mode: 0o600 });
+    if (name === 'admin') this.headers = { Authorization: `Bearer ${secretOf(name)}` };
+    return `[[tokens]]\nname = "${name}"\nfile = "${this.dir}/${name}"\nrole = "${role}"\n${trees ? `trees = ${JSON.stringify(trees)}\n` : ''}`;
+  }
+
+  /** Sends a request that must succeed. */
+  async send(method, path, body, headers = {}) {
+    const answer = await fetch(this.url + path, { method, body, headers: { ...this.headers, ...headers } });
+    if (!answer.ok) throw new Error(`${method} ${path}: ${await answer.text()}`);
+    return answer;
+  }
+
   async put(tree, key, value, headers = {}) {
-    const answer = await fetch(`${this.url}/v1/trees/${tree}/keys/${encodeURIComponent(key)}`, { method: 'PUT', body: value, headers });
-    if (!answer.ok) throw new Error(await answer.text());
+    await this.send('PUT', `/v1/trees/${tree}/keys/${encodeURIComponent(key)}`, value, headers);
   }
 
   async status() {
-    return (await fetch(`${this.url}/v1/status`)).json();
+    return (await this.send('GET', '/v1/status')).json();
   }
 }
 
@@ -136,7 +162,8 @@ export async function startNginx(locations) {
   return { port, stop: () => { child.kill('SIGKILL'); return ended; } };
 }
 
-function findProgram(names) {
+/** Returns the path of the first of these programs that is installed. */
+export function findProgram(names) {
   const all = [...(process.env.PATH ?? '').split(delimiter), '/usr/sbin'].flatMap((dir) => names.map((name) => join(dir, name)));
   return all.find((path) => {
     try {
@@ -167,6 +194,38 @@ export async function openPage(browser, url, { width = 1280, height = 900, ...op
   await page.goto(url);
   return { page, context, complaints };
 }
+
+/** Opens a page that closes at the end of a test, and signs in if it is given a secret. */
+export async function visit(test, browser, url, { secret, ...options } = {}) {
+  const { page, context } = await openPage(browser, url, options);
+  test.after(async () => {
+    await page.unrouteAll({ behavior: 'ignoreErrors' });
+    await context.close();
+  });
+  if (secret) await signIn(page, secret);
+  return page;
+}
+
+export async function signIn(page, secret) {
+  await page.getByLabel('Token', { exact: true }).fill(secret);
+  await page.keyboard.press('Enter');
+}
+
+/** Presses the button of an action within `place`, and confirms it. Returns the dialog. */
+export async function runAction(place, name) {
+  const dialog = place.page().getByRole('dialog');
+  await place.getByRole('button', { name, exact: true }).click();
+  await dialog.getByRole('button', { name, exact: true }).click();
+  return dialog;
+}
+
+/** Makes every incoming link look as if it had been down for eight minutes. The node reports that time as its lag. */
+export const ageIncomingLinks = (page) => page.route((url) => url.pathname === '/v1/status', async (route) => {
+  const response = await route.fetch();
+  const json = await response.json();
+  for (const { direction, lag } of json.peers ?? []) lag.seconds += direction === 'receive' ? 480 : 0;
+  await route.fulfill({ response, json });
+});
 
 /** With BROWSER_PICTURES each picture is kept there, for people. */
 export async function picture(page, name) {

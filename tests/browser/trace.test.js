@@ -96,11 +96,12 @@ test('a retirement that waits for another site is not shown as done', async () =
   const { page, context } = await openPage(browser, 'about:blank');
   await page.route('**/retire', (route) => route.fulfill({ json: { state: 'blocked', sites: [], obstacles: ['us-east is away'], warnings: [] } }));
   await page.goto(eu.url);
+  await page.getByText('If ap-south is permanently lost').click();
   await page.locator('.down').getByRole('button', { name: 'Retire site' }).click();
   await page.getByText(`tidewire peers retire ap-south --url ${eu.url}`).waitFor();
   await page.getByRole('dialog').getByRole('button', { name: 'Retire site' }).click();
   await page.getByText('us-east is away').waitFor();
-  assert.equal(await page.getByText('Done.').count(), 0);
+  assert.equal(await page.getByText('The retirement is complete.').count(), 0);
   await page.unrouteAll({ behavior: 'ignoreErrors' });
   await context.close();
 });

@@ -118,7 +118,8 @@ test('a problem is named although it is only a text, or its reason is withheld',
 });
 
 test('a seal or a retirement shows what it could not do', () => {
-  assert.deepEqual(sealPeer('us-east').outcome({ unfetched: ['3 writes are missing'] }), ['Done.', '3 writes are missing']);
+  assert.deepEqual(sealPeer('us-east').outcome({ freed_bytes: 5, unfetched: ['3 writes are missing'] }),
+    ['Sealed us-east, and released 5 B of log.', 'Warning: 3 writes are missing']);
   const [state, ...problems] = retirePeer('us-east').outcome({ state: 'blocked', obstacles: ['ap-south is away'], warnings: [] });
   assert.match(state, /blocked/);
   assert.deepEqual(problems, ['ap-south is away']);

@@ -1,8 +1,12 @@
 // Modal dialogs: confirming an action, and entering an access token.
 
-import { el, show } from './dom.js';
+import { el, prose, show } from './dom.js';
 import { command, isDestructive } from './orders.js';
-import { ask, hasToken, keepToken } from './server.js';
+import { ask, askJson, failureOf, hasRole, hasToken, keepToken } from './server.js';
+import { wordOf } from './topology.js';
+
+/** How often a dialog fetches the state of the sink or source that it has acted on, in milliseconds. */
+const FOLLOW_EVERY = 1_000;
 
 function open(name, ...content) {
   let dialog = document.getElementById(name);
@@ -39,9 +43,33 @@ function credentialsHint() {
   return variables.length > 0 && el('small', { class: 'quiet' }, `Needs a TIDEWIRE_PROFILE that lists this address, or ${variables.join(' and ')}.${plaintext}`);
 }
 
-/** A button that runs an action after the user confirms it. */
-export const orderButton = (order, done) =>
-  el('button', { type: 'button', class: isDestructive(order) && 'danger', onclick: () => confirm(order, done) }, order.button);
+/** A button that runs an action after the user confirms it. It is disabled if the token's role does not allow the action. */
+export function orderButton(order, done) {
+  const { role = 'admin' } = order;
+  return el('button', {
+    type: 'button', class: isDestructive(order) && 'danger', onclick: () => confirm(order, done),
+    disabled: !hasRole(role), title: !hasRole(role) && `Needs a token with the ${role} role`,
+  }, order.button);
+}
+
+/** A row of such buttons. */
+export const orderButtons = (orders, done) => el('div', { class: 'buttons' }, orders.filter(Boolean).map((order) => orderButton(order, done)));
+
+/** Shows the state of a sink or source for as long as `line` is on screen, because one that was restarted may halt again. */
+async function follow({ list, name, tree }, line) {
+  for (;;) {
+    await new Promise((done) => setTimeout(done, FOLLOW_EVERY));
+    if (!line.checkVisibility()) return;
+    if (document.hidden) continue;
+    try {
+      const all = (await askJson(`/v1/admin/${list}`))[list];
+      const { state = 'removed', reason } = all.find((each) => each.name === name && each.tree === tree) ?? {};
+      show(line, prose(`Its state is now ${wordOf(state)}${reason ? `: ${reason}` : '.'}`));
+    } catch (error) {
+      show(line, prose(failureOf(error)));
+    }
+  }
+}
 
 function confirm(order, done) {
   const outcome = el('div', { role: 'status', class: 'outcome' });
@@ -59,15 +87,16 @@ function confirm(order, done) {
     outcome.textContent = 'Working\u2026';
     try {
       const answer = await ask(order.path, { method: order.method, body: order.body });
-      const lines = order.outcome?.(await answer.json()) ?? ['Done.'];
-      show(outcome, lines.map((line) => el('p', null, line)));
+      const lines = order.outcome(JSON.parse(await answer.text() || '{}'));
+      show(outcome, lines.filter(Boolean).map((line) => el('p', null, prose(line))));
+      if (order.connector) follow(order.connector, outcome.appendChild(el('p', null, 'Checking its state\u2026')));
       yes.remove();
       no.textContent = 'Close';
       no.focus();
       done?.();
     } catch (error) {
       yes.disabled = false;
-      outcome.textContent = `Failed: ${error.message}`;
+      show(outcome, el('p', null, prose(`Failed: ${failureOf(error)}`)));
     }
   };
   no.focus();
@@ -95,7 +124,5 @@ export function askForToken(why, done) {
       el('label', { for: 'token-field' }, 'Token'), field,
       el('p', { class: 'quiet' }, 'The token is stored until you close this tab.'),
       el('div', { class: 'buttons' }, el('button', { class: 'yes' }, 'Sign in'))));
-  // Without a token there is nothing to show.
-  dialog.oncancel = (event) => event.preventDefault();
   field.focus();
 }

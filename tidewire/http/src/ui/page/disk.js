@@ -2,13 +2,13 @@
 
 import { edgeNames, growth, holders, sharedTrees, unlistedEdges } from './status.js';
 import { chart } from './chart.js';
-import { orderButton } from './dialog.js';
+import { orderButtons } from './dialog.js';
 import { el, figures, part, table } from './dom.js';
-import { treeQuery, unlistedTrees } from './edges.js';
-import { collect, restartPeer, sealPeer } from './orders.js';
-import { stateOf } from './overview.js';
-import { shownState } from './topology.js';
-import { bytes, many, moment, span, withTimes } from './words.js';
+import { edgeOrders, edgeState, treeQuery, unlistedTrees } from './edges.js';
+import { collect } from './orders.js';
+import { peerActions, stateOf } from './overview.js';
+import { isDown, shownState } from './topology.js';
+import { bytes, many, moment, span } from './words.js';
 
 /** The maximum number of logs on this page. The largest are shown. */
 const LOGS = 20;
@@ -50,6 +50,17 @@ function room(status, history) {
     history?.all_trees && chart('Total log size', history.times_ms, history.all_trees.log_bytes, bytes));
 }
 
+/** The state of a peer, sink or reader that retains a log, and the actions for it. A peer gets the same as on the Overview page. */
+function stateAndActions(status, holder, again) {
+  const isPeer = holder.kind === 'peer';
+  const edge = isPeer && status.edges?.find(({ id }) => id === holder.name);
+  if (edge) return [edgeState(edge, [holder]), orderButtons(edgeOrders(edge), again)];
+  return [
+    holder.state ? stateOf({ state: shownState(holder, status.problems), reason: holder.reason }) : '\u2014',
+    isPeer && isDown(holder, status.problems) ? peerActions(status, holder, again) : '\u2014',
+  ];
+}
+
 function log(status, tree, again) {
   const { log: { first, next, retained_bytes: retained, physical_bytes: physical } } = tree;
   const held = holders(status, tree);
@@ -57,10 +68,7 @@ function log(status, tree, again) {
     [holder.kind, holder.name].join(' ').trim(),
     `${bytes(holder.bytes)} (${Math.min(100, Math.round((100 * holder.bytes) / Math.max(retained, 1)))}%)`,
     holder.lag.seconds ? `${moment(Date.now() - holder.lag.seconds * 1000)}, ${span(holder.lag.seconds)} ago` : '\u2014',
-    holder.state ? stateOf({ state: shownState(holder, status.problems), reason: holder.reason && withTimes(holder.reason) }) : '\u2014',
-    holder.kind === 'peer' && holder.state === 'connecting'
-      ? el('div', { class: 'buttons' }, orderButton(restartPeer(holder.name), again), orderButton(sealPeer(holder.name), again))
-      : '\u2014',
+    ...stateAndActions(status, holder, again),
   ]);
   return part(`log-${tree.name}`, `Log of ${tree.name}`,
     el('p', null, `${bytes(physical)} on disk, ${many(Number(next) - Number(first), 'record')} (log positions ${first} to ${next}).`),
@@ -69,5 +77,5 @@ function log(status, tree, again) {
       : el('p', null, 'No peer, sink or reader is retaining this log. It keeps the records that are needed at the next startup.'),
     held.length > 0 && unlistedEdges(status) > 0 && !edgeNames(status).has(tree.name)
       && el('p', { class: 'quiet' }, 'Edge sites that are not listed may need this log too.'),
-    el('div', { class: 'buttons' }, orderButton(collect(tree.name), again)));
+    orderButtons([collect(tree.name)], again));
 }

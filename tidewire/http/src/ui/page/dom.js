@@ -1,4 +1,6 @@
-// Elements, and bringing a part of the page up to date without losing focus, selection or what somebody types.
+// Elements, and bringing a part of the page up to date without losing focus, selection or typed text.
+
+import { visible, withTimes } from './words.js';
 
 const SVG = 'http://www.w3.org/2000/svg';
 const HANDLERS = ['onclick', 'onchange', 'oninput', 'onsubmit'];
@@ -64,8 +66,24 @@ function patch(old, next) {
     if (!kept.includes(name) && !next.hasAttribute(name)) old.removeAttribute(name);
   }
   for (const name of HANDLERS) old[name] = next[name];
+  // Once the user has picked an option, the browser ignores the attribute `selected`.
+  const picked = next.nodeName === 'SELECT' ? next.value : undefined;
   patchChildren(old, next);
+  if (picked !== undefined && old.value !== picked) old.value = picked;
 }
+
+/** Discards what was typed into the fields of a part of the page, in favor of the values that they were drawn with. */
+export function resetFields(target) {
+  for (const field of target.querySelectorAll('input[value]')) {
+    if (field.value !== field.defaultValue) field.value = field.defaultValue;
+  }
+}
+
+/** A message from the node, with its clock values as times and the parts in backticks as code. */
+export const prose = (message) => visible(withTimes(message)).split(/`([^`]+)`/).map((text, at) => (at % 2 ? el('code', null, text) : text));
+
+/** A paragraph with the node's explanation of a state, or nothing if it gave none. */
+export const why = (message) => (message ? el('p', { class: 'why' }, prose(message)) : null);
 
 /** A table that becomes a list of cards where there is no room. A cell is a text, a node or a list of them. */
 export function table(caption, heads, rows, keys) {

@@ -1,11 +1,11 @@
 // The peers that dial in, of which a hub may have thousands. The node sorts and searches them, and a status contains one page.
 
-import { orderButton } from './dialog.js';
-import { badge, el, part, table } from './dom.js';
+import { orderButtons } from './dialog.js';
+import { badge, el, part, table, why } from './dom.js';
 import { pausePeer, restartPeer, resumePeer, retirePeer } from './orders.js';
-import { byPeer, edgeNames, together, unlistedEdges } from './status.js';
+import { backlog, behind, byPeer, edgeNames, sizeOfLag, unlistedEdges, worstLink } from './status.js';
 import { edgeStates, isDown, levelOf, wordOf } from './topology.js';
-import { bytes, count, day, many, moment, span, visible, withTimes } from './words.js';
+import { count, day, many, moment, span, visible } from './words.js';
 
 /**
  * @typedef {import('./status.js').EdgeSite} EdgeSite
@@ -84,40 +84,37 @@ export function focusSearch() {
   return field !== null;
 }
 
-/**
- * Copies the search from the URL fragment to the field, as after the Back button. A redraw leaves typed text alone.
- * @param {URLSearchParams} query
- */
-export function restoreSearch(query) {
-  const [field, search] = [document.getElementById(SEARCH_FIELD), query.get('search') ?? ''];
-  if (field && field.value !== search) field.value = search;
-}
-
 /** @param {EdgeSite} site */
-function ordersFor({ id, state }) {
+export function edgeOrders({ id, state }) {
   if (state === 'paused' || state === 'sealed') return [resumePeer(id), retirePeer(id)];
-  return [pausePeer(id), state === 'overdue' && retirePeer(id), state === 'connected' && restartPeer(id)].filter(Boolean);
+  return [pausePeer(id), state === 'overdue' && retirePeer(id), state === 'connected' && restartPeer(id)];
 }
-
-/** @param {string} text */
-const explanation = (text) => el('p', { class: 'why' }, visible(text));
 
 /**
  * The state of an edge site. If it is connected, the worst of its links that do not work follows.
  * @param {EdgeSite} site
  * @param {Record<string, any>[]} links
  */
-function stateCell({ state }, links) {
+export function edgeState({ state }, links) {
   const down = state === 'connected' ? links.filter((link) => isDown(link)) : [];
-  const worst = down.length > 0 && together(down);
+  const worst = down.length > 0 && worstLink(down);
   return [badge(levelOf(state), wordOf(state)),
-    worst && [' ', badge(levelOf(worst.state), `link ${wordOf(worst.state)}`), worst.reason && explanation(withTimes(worst.reason))]];
+    worst && [' ', badge(levelOf(worst.state), `link ${wordOf(worst.state)}`), why(worst.reason)]];
+}
+
+/**
+ * What waits to be sent on the links to one site.
+ * @param {Record<string, any>[]} links
+ */
+export function backlogCell(links) {
+  const lag = backlog(links);
+  return lag.entries ? behind(lag) + sizeOfLag(lag) : 'none';
 }
 
 /** @param {EdgeSite} site */
 function healthCell({ problems, release }) {
   if (!problems.length) return release ? 'no known problems' : NONE;
-  return [badge('warn', many(problems.length, 'problem')), problems.slice(0, PROBLEMS).map(({ description }) => explanation(description))];
+  return [badge('warn', many(problems.length, 'problem')), problems.slice(0, PROBLEMS).map(({ description }) => why(description))];
 }
 
 /** @param {EdgeSite} site */
@@ -129,7 +126,7 @@ function certificateCell({ certificate_expires_ms: expires }) {
 
 /** @param {EdgeSite} site */
 const pendingCell = ({ pending, refusal }) =>
-  (refusal ? [el('p', null, pending.join(', ')), badge('bad', 'cannot apply'), explanation(refusal)] : pending.join(', ') || 'none');
+  (refusal ? [el('p', null, pending.join(', ')), badge('bad', 'cannot apply'), why(refusal)] : pending.join(', ') || 'none');
 
 /**
  * Draws the edge sites of a status. An answer to another query is hidden, but keeps its space so that the page does not jump.
@@ -140,14 +137,14 @@ function siteTable({ status, isCurrent, again }) {
   const { edges = [] } = status;
   const rows = edges.map((site) => [
     trees.has(site.id) ? el('a', { href: `#/trees/${encodeURIComponent(site.id)}` }, site.id) : site.id,
-    stateCell(site, linksOf.get(site.id) ?? []),
+    edgeState(site, linksOf.get(site.id) ?? []),
     site.last_contact_ms ? moment(site.last_contact_ms) : 'unknown',
-    site.unsent_bytes ? bytes(site.unsent_bytes) : 'none',
+    backlogCell(linksOf.get(site.id) ?? []),
     site.release ? visible(site.release) : NONE,
     healthCell(site),
     certificateCell(site),
     pendingCell(site),
-    el('div', { class: 'buttons' }, ordersFor(site).map((order) => orderButton(order, again))),
+    orderButtons(edgeOrders(site), again),
   ]);
   const heads = ['Site', 'State', 'Last contact', 'Unsent', 'Release', 'Health', 'Certificate expires', 'Pending changes', 'Actions'];
   return rows.length > 0 && el('div', { class: isCurrent ? 'rows' : 'rows outdated' },

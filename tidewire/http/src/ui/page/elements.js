@@ -1,10 +1,10 @@
 // A merged value on the Records page: the elements of a collection, or each site's total of a counter.
 
 import { copied } from './dialog.js';
-import { el, part, table } from './dom.js';
+import { el, part, prose, table } from './dom.js';
 import { command } from './orders.js';
-import { askJson, ofTree } from './server.js';
-import { count, escaped, fromBase64, many, moment, sentence, visible } from './words.js';
+import { askJson, failureOf, ofTree } from './server.js';
+import { count, escaped, fromBase64, many, moment, visible } from './words.js';
 
 const PAGE = 50;
 /** The number of characters of an element's value that are shown. */
@@ -50,7 +50,7 @@ async function load(asked, after, redraw) {
     const page = await askJson(`${ofTree(asked.tree, 'elements')}?${query}`);
     Object.assign(asked, { page, elements: [...(after ? asked.elements : []), ...page.elements], message: `As of ${moment(Date.now())}` });
   } catch (error) {
-    Object.assign(asked, { page: undefined, message: sentence(error.status ? error.message : 'The node is not responding') });
+    Object.assign(asked, { page: undefined, message: failureOf(error) });
   }
   asked.isLoading = false;
   redraw();
@@ -81,7 +81,7 @@ export function elementsPart(redraw) {
   const asked = shown;
   const button = (name, onclick) => el('button', { type: 'button', onclick }, name);
   return part('elements', ['Value of ', textOf(asked.key, asked.base64)],
-    el('p', { id: 'elements', role: 'status', class: 'outcome', tabindex: '-1' }, asked.message),
+    el('p', { id: 'elements', role: 'status', class: 'outcome', tabindex: '-1' }, prose(asked.message)),
     asked.page && contents(asked),
     el('div', { class: 'buttons' },
       asked.page?.next && button('Load more elements', () => load(asked, asked.page.next, redraw)),

@@ -1,14 +1,14 @@
 // The dashboard's entry point: routes between pages, polls the node's status, and draws the header and footer.
 
 import { askForToken } from './dialog.js';
-import { badge, el, show } from './dom.js';
+import { badge, el, prose, resetFields, show } from './dom.js';
 import * as disk from './disk.js';
 import { MOST_PRESSING } from './edges.js';
 import * as overview from './overview.js';
 import { problemGroups } from './problems.js';
 import * as readers from './readers.js';
 import * as records from './records.js';
-import { askJson, forgetToken, hasToken } from './server.js';
+import { askJson, forgetToken, hasToken, noteRole } from './server.js';
 import * as trees from './trees.js';
 import { many, moment, sentence, span } from './words.js';
 
@@ -25,8 +25,11 @@ const PAGES = { '': overview, trees, records, delivery: readers, disk };
 const ALIASES = new Map([['readers', 'delivery']]);
 
 const place = (id) => document.getElementById(id);
-/** `answered` is the query for edge sites that `status` answers. */
-const data = { status: undefined, answered: undefined, history: undefined, rates: new Map(), at: 0, trouble: '' };
+/**
+ * `answered` is the query for edge sites that `status` answers. `trouble` is set while the status is known to be old, with a
+ * `label` for the header, a `message` for the banner, and the `remedy` that follows it.
+ */
+const data = { status: undefined, answered: undefined, history: undefined, rates: new Map(), at: 0, trouble: undefined };
 const samples = [];
 let page = { name: undefined };
 let timer;
@@ -72,6 +75,7 @@ function route() {
   page = { name: known, args, query: new URLSearchParams(query) };
   if (data.status) PAGES[known].enter?.({ ...page, ...data, redraw });
   draw();
+  resetFields(place('view'));
   if (isOther && document.activeElement?.closest('nav, main')) place('view').focus({ preventScroll: true });
   if (isOther) scrollTo(0, 0);
   if (isOther) PAGES[known].arrive?.(page);
@@ -103,16 +107,17 @@ function drawFrame() {
   place('stale').hidden = !trouble;
   if (trouble) {
     const since = status ? ` The data below is from ${moment(data.at)}, ${span((Date.now() - data.at) / 1000)} ago.` : '';
-    show(place('stale'), `${trouble}${since} Retrying every ${span(EVERY / 1000)}.`);
+    show(place('stale'), prose(`${trouble.message}${since} `), trouble.remedy?.());
   }
   if (!status) return;
   const found = problemGroups(status).alarms;
   document.title = `${found.length ? `(${found.length}) ` : ''}${status.cluster} \u00b7 Tidewire`;
   place('site').textContent = status.cluster;
-  show(place('state'), trouble ? badge('bad', 'Not responding')
+  show(place('role'), hasToken() && status.role && `Role: ${status.role}`);
+  show(place('state'), trouble ? badge('bad', trouble.label)
     : status.health.state === 'failing' ? badge('bad', 'Not accepting writes')
       : found.length ? badge('warn', `Needs attention: ${found.length}`)
-        : overview.isReady(status) ? badge('good', 'Healthy') : badge('busy', 'Not ready'));
+        : overview.isReady(status) ? overview.cutOffBadge(status) ?? badge('good', 'Healthy') : badge('busy', 'Not ready'));
   show(place('foot'), `Tidewire ${status.version}, up for ${span(status.uptime_seconds)}. `,
     status.listen?.redis && `Redis clients connect to ${status.listen.redis} (${many(status.listen.redis_connections ?? 0, 'open connection')}). `,
     hasToken() && el('button', { type: 'button', onclick: () => { forgetToken(); location.reload(); } }, 'Sign out'));
@@ -143,6 +148,14 @@ function rate(status) {
   }));
 }
 
+/** Asks for a token. Polling stops until there is a new one, so the banner stays if the dialog is dismissed. */
+function signOut(error) {
+  const signIn = () => askForToken(hasToken() ? error.message : 'Tokens are stored in the files named by listen.token_file and [[tokens]] in the node\u2019s configuration.', poll);
+  data.trouble = { label: 'Signed out', message: 'You are not signed in.', remedy: () => el('button', { type: 'button', onclick: signIn }, 'Sign in') };
+  draw();
+  signIn();
+}
+
 async function poll() {
   if (inFlight) return;
   const { signal: cancelled } = inFlight = new AbortController();
@@ -157,17 +170,19 @@ async function poll() {
       askedHistory = Date.now();
     }
     if (cancelled.aborted) return;
-    Object.assign(data, { status, answered: query, at: Date.now(), trouble: '' });
+    Object.assign(data, { status, answered: query, at: Date.now(), trouble: undefined });
+    noteRole(status.role);
     rate(status);
-    if (isFirst) PAGES[page.name].enter?.({ ...page, ...data, redraw });
+    PAGES[page.name][isFirst ? 'enter' : 'refresh']?.({ ...page, ...data, redraw });
   } catch (error) {
     if (cancelled.aborted) return;
     inFlight = undefined;
     if (error.status === 401) {
-      askForToken(hasToken() ? error.message : 'Tokens are stored in the files named by listen.token_file and [[tokens]] in the node\u2019s configuration.', poll);
+      signOut(error);
       return;
     }
-    data.trouble = error.status ? `The node returned an error: ${sentence(error.message)}` : 'The node is not responding.';
+    const message = error.status ? `The node returned an error: ${sentence(error.message)}` : 'The node is not responding.';
+    data.trouble = { label: 'Not responding', message, remedy: () => `Retrying every ${span(EVERY / 1000)}.` };
   }
   inFlight = undefined;
   draw();
@@ -178,7 +193,10 @@ addEventListener('hashchange', route);
 document.addEventListener('visibilitychange', () => {
   clearTimeout(timer);
   if (page.name === 'records') records.hidden(document.hidden);
-  if (!document.hidden) poll();
+  if (document.hidden) return;
+  if (data.status && Date.now() - data.at > EVERY + PATIENCE) data.trouble ??= { label: 'Updating', message: 'The page was not updated while it was hidden.' };
+  drawFrame();
+  poll();
 });
 document.querySelector('.skip').addEventListener('click', (event) => {
   event.preventDefault();

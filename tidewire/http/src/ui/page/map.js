@@ -31,11 +31,11 @@ export function mapPart(status) {
     rest.length > 0 && el('p', null, el('a', { href: '#/delivery' }, rest.join(', '))));
 }
 
-function box({ name, tree, kind, state, level, detail, address, note, reason, problems }, isHere = false) {
+function box({ name, tree, kind, state, label = wordOf(state), level, detail, address, note, reason, problems }, isHere = false) {
   const tooltip = [`${name} (${kind})`, address, detail, note, ...(problems.length ? problems.slice(0, 3) : [reason])].filter(Boolean);
-  return el('a', { class: `node ${level}${isHere ? ' here' : ''}`, href: isHere ? '#/trees' : '#/delivery', 'data-key': `${kind} ${name}`, title: visible(withTimes(tooltip.join('\n')), true) },
+  return el('a', { class: `node ${level}${isHere ? ' here' : ''}`, href: isHere ? '#/trees' : '#/delivery', 'data-key': `${kind} ${name}`, title: visible(withTimes(tooltip.join('\n').replaceAll('`', '')), true) },
     el('p', { class: 'head' }, el('strong', null, name), ' ', el('span', null, kind)),
-    el('p', null, badge(level, wordOf(state)), ' ', [problems.length > 0 && many(problems.length, 'problem'), tree ? detail : note].filter(Boolean).join(', ')),
+    el('p', null, badge(level, label), ' ', [problems.length > 0 && many(problems.length, 'problem'), tree ? detail : note].filter(Boolean).join(', ')),
     el('p', null, tree ? address && el('code', { class: 'destination' }, visible(address)) : detail));
 }
 

@@ -1,7 +1,7 @@
 // The nodes of a site that is kept in a store: its owner, its standbys, and the state of the store.
 
 import { orderButton } from './dialog.js';
-import { badge, el, part, table } from './dom.js';
+import { badge, el, part, table, why } from './dom.js';
 import { handOver } from './orders.js';
 import { bytes, count, many, span, visible } from './words.js';
 
@@ -17,11 +17,11 @@ import { bytes, count, many, span, visible } from './words.js';
 const address = (url) => (url ? el('code', null, visible(url)) : 'not set');
 
 /** @param {{ description: string } | undefined} problem */
-const unfitness = (problem) => problem && [badge('warn', 'unfit'), el('p', { class: 'why' }, visible(problem.description))];
+const unfitness = (problem) => problem && [badge('warn', 'unfit'), why(problem.description)];
 
 /** @param {Standby} standby */
 function readiness({ problem, settings_differ: differs, missing_bytes: missing }) {
-  if (problem) return [badge('bad', 'cannot take over'), el('p', { class: 'why' }, visible(problem))];
+  if (problem) return [badge('bad', 'cannot take over'), why(problem)];
   if (differs) return badge('warn', 'different settings');
   return missing ? [badge('busy', 'downloading'), ` ${bytes(missing)} left`] : badge('good', 'ready');
 }

@@ -1,7 +1,7 @@
 // The actions that an operator can run. Each has its dialog text, its HTTP request and the equivalent command.
-// If a successful response can still report problems, `outcome` turns it into the lines to show.
+// `outcome` turns the response into the lines to show, which say what the command would print. `role` is admin by default.
 
-import { quoted } from './words.js';
+import { bytes, many, quoted } from './words.js';
 
 const part = encodeURIComponent;
 
@@ -13,55 +13,65 @@ export function command(words, url = new URL('.', location.href).href.slice(0, -
 /** Whether an action can lose data, skip work or end a report permanently. */
 export const isDestructive = ({ words }) => words[0] !== 'gc' && ['seal', 'retire', 'skip', 'drop', 'accept'].includes(words[1]);
 
-const connectorOrder = (noun) => (verb, title, effect) => ({ name, tree }) => ({
+const connectorOrder = (noun) => (verb, title, effect, outcome) => ({ name, tree }) => ({
   title: `${title} ${noun} ${name}`,
   button: title,
   effect,
   words: [`${noun}s`, verb, name, '--tree', tree],
   method: 'POST',
   path: `/v1/admin/${noun}s/${part(name)}/${verb}?tree=${part(tree)}`,
+  outcome: (response) => outcome(name, response),
+  connector: { list: `${noun}s`, name, tree },
 });
+
+/** The outcome of an action whose response has nothing to add. */
+const plainly = (done) => (name) => [`${done} ${name}.`];
+
+const takeoverOutcome = (name, { owner, epoch, from, former_owner: former = from, waiting }) => [
+  former ? `${owner} took over ${name} from ${former} (epoch ${epoch}).` : `${owner} already owns ${name} (epoch ${epoch}).`,
+  waiting && `It is not running yet: ${waiting}`,
+];
 
 const sinkOrder = connectorOrder('sink');
 const sourceOrder = connectorOrder('source');
 
-export const pauseSink = sinkOrder('pause', 'Pause', 'The sink finishes the deliveries in flight and stays paused, even across restarts. The log is retained for it in the meantime.');
-export const resumeSink = sinkOrder('resume', 'Resume', 'The sink resumes delivery from its stored position.');
-export const takeOverSink = sinkOrder('takeover', 'Take over', 'This site becomes the owner and delivers from where the current owner stopped. That site becomes a standby.');
-export const restartSink = sinkOrder('restart', 'Restart', 'The sink retries immediately, even if it is halted.');
+export const pauseSink = sinkOrder('pause', 'Pause', 'The sink finishes the deliveries in flight and stays paused, even across restarts. The log is retained for it in the meantime.', plainly('Paused'));
+export const resumeSink = sinkOrder('resume', 'Resume', 'The sink resumes delivery from its stored position.', plainly('Resumed'));
+export const takeOverSink = sinkOrder('takeover', 'Take over', 'This site becomes the owner and delivers from where the current owner stopped. That site becomes a standby.', takeoverOutcome);
+export const restartSink = sinkOrder('restart', 'Restart', 'The sink retries immediately, even if it is halted.', plainly('Restarted'));
 
-export const pauseSource = sourceOrder('pause', 'Pause', 'The source stops reading and stays paused, even across restarts. The other system has to retain its changes in the meantime.');
-export const resumeSource = sourceOrder('resume', 'Resume', 'The source continues from its stored position. If it has halted, fix the cause first.');
-export const takeOverSource = sourceOrder('takeover', 'Take over', 'This site becomes the owner and reads from the last position that it has received. The current owner becomes a standby.');
+export const pauseSource = sourceOrder('pause', 'Pause', 'The source stops reading and stays paused, even across restarts. The other system has to retain its changes in the meantime.', plainly('Paused'));
+export const resumeSource = sourceOrder('resume', 'Resume', 'The source continues from its stored position. If it has halted, fix the cause first.', plainly('Resumed'));
+export const takeOverSource = sourceOrder('takeover', 'Take over', 'This site becomes the owner and reads from the last position that it has received. The current owner becomes a standby.', takeoverOutcome);
 
-const peerOrder = (verb, title, effect) => (id) => ({
+const peerOrder = (verb, title, effect, outcome) => (id) => ({
   title: `${title}: ${id}`,
   button: title,
   effect,
   words: ['peers', verb, id],
   method: 'POST',
   path: `/v1/admin/peers/${part(id)}/${verb}`,
+  outcome: (response) => outcome(id, response),
 });
 
-export const pausePeer = peerOrder('pause', 'Pause replication', 'Replication stops in both directions until you resume it, even across restarts. The logs are retained for the peer in the meantime.');
-export const resumePeer = peerOrder('resume', 'Resume replication', 'Replication continues where it stopped. If the site was sealed, its writes are accepted again.');
-export const restartPeer = peerOrder('restart', 'Reconnect', 'The node closes its links to the peer and reconnects. This clears any recorded refusal.');
+const warned = (warnings) => warnings.filter(Boolean).map((warning) => `Warning: ${warning}`);
 
-export const sealPeer = (id) => ({
-  ...peerOrder('seal', 'Seal site', 'Seal a site only if it is permanently gone. This site then retains no log for it, does not wait for it, and accepts none of its writes. Other sites are not affected. Writes that exist only on the sealed site are lost.')(id),
-  outcome: ({ unfetched }) => ['Done.', ...unfetched],
-});
+export const pausePeer = peerOrder('pause', 'Pause replication', 'Replication stops in both directions until you resume it, even across restarts. The logs are retained for the peer in the meantime.',
+  (id) => [`Paused ${id}. The log is retained for it.`]);
+export const resumePeer = peerOrder('resume', 'Resume replication', 'Replication continues where it stopped. If the site was sealed, its writes are accepted again.',
+  (id, { readmitted, warning }) => [`Resumed ${id}.${readmitted ? ' It is readmitted on all sites.' : ''}`, ...warned([warning])]);
+export const restartPeer = peerOrder('restart', 'Reconnect', 'The node closes its links to the peer and reconnects. This clears any recorded refusal.', plainly('Restarted the links to'));
+export const sealPeer = peerOrder('seal', 'Seal site', 'Seal a site only if it is permanently gone. This site then retains no log for it, does not wait for it, and accepts none of its writes. Other sites are not affected. Writes that exist only on the sealed site are lost.',
+  (id, { freed_bytes: freed, unfetched }) => [`Sealed ${id}, and released ${bytes(freed)} of log.`, ...warned(unfetched)]);
 
 const RETIREMENT_STATES = {
-  complete: 'Done.',
+  complete: 'The retirement is complete.',
   in_progress: 'The remaining sites are still exchanging its last writes. The retirement continues by itself.',
   blocked: 'The retirement is blocked. It continues by itself once these obstacles are gone:',
 };
 
-export const retirePeer = (id) => ({
-  ...peerOrder('retire', 'Retire site', 'Retire a site only if it is permanently gone. The remaining sites share its last writes and seal it, and this site takes over its streams, consumers, sinks and sources. Writes that exist only on the retired site are lost.')(id),
-  outcome: ({ state, obstacles, warnings }) => [RETIREMENT_STATES[state] ?? state, ...obstacles, ...warnings],
-});
+export const retirePeer = peerOrder('retire', 'Retire site', 'Retire a site only if it is permanently gone. The remaining sites share its last writes and seal it, and this site takes over its streams, consumers, sinks and sources. Writes that exist only on the retired site are lost.',
+  (_, { state, obstacles, warnings }) => [RETIREMENT_STATES[state] ?? state, ...obstacles, ...warned(warnings)]);
 
 export const handOver = (node) => ({
   title: `Hand the site over to ${node}`,
@@ -80,7 +90,11 @@ export const acceptProblem = (id) => ({
   words: ['problems', 'accept', id],
   method: 'POST',
   path: `/v1/admin/problems/${part(id)}/accept`,
+  outcome: ({ accepted }) => [`Accepted: ${accepted}`],
 });
+
+/** What can hold a log, apart from peers, sinks and readers. */
+const LOG_HOLDERS = { checkpoint: 'the tree\u2019s own checkpoint', age: 'wal_retention', dead_letters: 'the tree\u2019s dead letters' };
 
 export const collect = (tree) => ({
   title: `Trim the log of ${tree}`,
@@ -89,20 +103,27 @@ export const collect = (tree) => ({
   words: ['gc', tree],
   method: 'POST',
   path: `/v1/admin/trees/${part(tree)}/gc`,
+  outcome: ({ trimmed_records: records, trimmed_bytes: size, after, held_by: held, consumers }) => [
+    `Trimmed ${many(records, 'record')}, ${bytes(size)}. The log still has ${many(after.records, 'record')}, and takes ${bytes(after.physical_bytes)} on disk.`,
+    held ? `It is held by ${LOG_HOLDERS[held.consumer] ?? held.consumer} from position ${held.position}, ${bytes(held.bytes)}.` : 'Nothing holds the log.',
+    ...consumers.filter(({ state }) => state === 'fell_off').map(({ name }) => `The position of ${name} was trimmed, so it needs a seed.`),
+  ],
 });
 
-const consumerOrder = (verb, title, effect) => ({ id, tree }) => ({
+const consumerOrder = (verb, title, effect, done) => ({ id, tree }) => ({
   title: `${title}: ${id}`,
   button: title,
   effect,
   words: ['consumers', verb, id, '--tree', tree],
   method: 'POST',
   path: `/v1/trees/${part(tree)}/streams/__ds/subscriptions/${part(id)}/${verb}`,
+  role: 'write',
+  outcome: () => [`${done} ${id}.`],
 });
 
-export const pauseConsumer = consumerOrder('pause', 'Pause', 'The consumer stops at its current item until you resume it.');
-export const resumeConsumer = consumerOrder('resume', 'Resume', 'The consumer continues with the item at which it stopped.');
-export const skipItem = consumerOrder('skip', 'Skip item', 'The consumer skips the item at which it stopped and continues with the next one. The item stays in its stream.');
+export const pauseConsumer = consumerOrder('pause', 'Pause', 'The consumer stops at its current item until you resume it.', 'Paused');
+export const resumeConsumer = consumerOrder('resume', 'Resume', 'The consumer continues with the item at which it stopped.', 'Resumed');
+export const skipItem = consumerOrder('skip', 'Skip item', 'The consumer skips the item at which it stopped and continues with the next one. The item stays in its stream.', 'Skipped an item of');
 
 /** Skips the failing item, or the trimmed items, of one stream. */
 export function skipInStream(consumer, stream) {
@@ -119,6 +140,7 @@ export const replayLetter = (tree, dot) => ({
   words: ['dead-letters', 'replay', tree, dot],
   method: 'POST',
   path: `/v1/admin/trees/${part(tree)}/dead-letters/${dotPath(dot)}/replay`,
+  outcome: () => [`Replayed ${dot}. Sinks and readers receive its keys as snapshot rows.`],
 });
 
 export const dropLetter = (tree, dot) => ({
@@ -128,6 +150,7 @@ export const dropLetter = (tree, dot) => ({
   words: ['dead-letters', 'drop', tree, dot],
   method: 'DELETE',
   path: `/v1/admin/trees/${part(tree)}/dead-letters/${dotPath(dot)}`,
+  outcome: () => [`Dropped ${dot}. It will never be applied on this site.`],
 });
 
 export const replaySinkLetter = ({ name, tree }, dot) => ({
@@ -137,6 +160,7 @@ export const replaySinkLetter = ({ name, tree }, dot) => ({
   words: ['dead-letters', 'replay', tree, dot, '--sink', name],
   method: 'POST',
   path: `/v1/admin/dead-letters/${part(name)}/${dotPath(dot)}/replay?tree=${part(tree)}`,
+  outcome: () => [`Replayed ${dot}. The destination has the key\u2019s current value.`],
 });
 
 export const dropSinkLetter = ({ name, tree }, dot) => ({
@@ -146,4 +170,5 @@ export const dropSinkLetter = ({ name, tree }, dot) => ({
   words: ['dead-letters', 'drop', tree, dot, '--sink', name],
   method: 'DELETE',
   path: `/v1/admin/dead-letters/${part(name)}/${dotPath(dot)}?tree=${part(tree)}`,
+  outcome: () => [`Dropped ${dot}. It will never be delivered to ${name}.`],
 });

@@ -1,16 +1,16 @@
 // The Overview page: the main figures, current problems, broken links, the map, recent lag, the trees and the nodes.
 
 import { chart } from './chart.js';
-import { orderButton } from './dialog.js';
-import { badge, el, figures, part, table } from './dom.js';
-import { edgeOverview, unlistedTrees, withoutEdgeSites } from './edges.js';
+import { orderButtons } from './dialog.js';
+import { badge, el, figures, part, table, why } from './dom.js';
+import { backlogCell, edgeOverview, unlistedTrees, withoutEdgeSites } from './edges.js';
 import { mapPart } from './map.js';
 import { nodesPart } from './nodes.js';
 import { restartPeer, resumePeer, retirePeer, sealPeer } from './orders.js';
 import { problemGroups, problemsPart } from './problems.js';
-import { behind, byPeer, remoteLinks, together, unlistedEdges } from './status.js';
+import { byPeer, remoteLinks, sealedSites, unlistedEdges, worstLink } from './status.js';
 import { isDown, levelOf, shownState, wordOf } from './topology.js';
-import { bytes, count, many, moment, span, visible, withTimes } from './words.js';
+import { bytes, count, many, moment, span, visible } from './words.js';
 import { largest, treeTable } from './trees.js';
 
 /** The maximum number of links and sinks with charts. Those with the highest lag are shown. */
@@ -27,15 +27,13 @@ const TREES = 20;
 const REMOTE_LINKS = 12;
 
 export const directionOf = (direction) => (direction === 'send' ? 'outgoing' : 'incoming');
-export const stateOf = ({ state, reason }) =>
-  [badge(levelOf(state), wordOf(state)), reason ? el('p', { class: 'why' }, visible(reason)) : null];
+export const stateOf = ({ state, reason }) => [badge(levelOf(state), wordOf(state)), why(reason)];
 
 /** The state of a link as one of its ends reported it, with its time and reason. */
 export const linkState = ({ state, reason, since_ms: since, stale, reported_by: site }) => [
   stale ? badge('quiet', `last known: ${wordOf(state)}`) : badge(levelOf(state), wordOf(state)),
   since ? ` since ${moment(since)}` : null,
-  stale ? el('p', { class: 'why' }, `This site is cut off from ${site}, so the state may have changed.`)
-    : reason && el('p', { class: 'why' }, visible(withTimes(reason))),
+  why(stale ? `This site is cut off from ${site}, so the state may have changed.` : reason),
 ];
 
 const treeNames = (trees) => (trees.length > 4 ? `${trees.slice(0, 3).join(', ')} and ${count(trees.length - 3)} more` : trees.join(', '));
@@ -64,13 +62,26 @@ export const showsHistory = true;
 
 export const isReady = ({ problems = [] }) => !problems.some((problem) => problem.blocks_readiness);
 
+/** The links that carry no writes. Edge sites are expected to be away, so theirs are left out. */
+const downLinks = (status) => withoutEdgeSites(status).peers.filter((link) => isDown(link, status.problems));
+
+/**
+ * A badge for the sites with which this one does not replicate, or nothing if there are none. The node reports no
+ * problem for a sealed site, nor for a link on which no write waits.
+ */
+export function cutOffBadge(status) {
+  const [down, sealed] = [byPeer(downLinks(status)).size, sealedSites(status).length + (status.edge_summary?.states.sealed ?? 0)];
+  const parts = [down > 0 && `${many(down, 'peer')} not replicating`, sealed > 0 && `${many(sealed, 'site')} sealed`].filter(Boolean);
+  return parts.length > 0 ? badge('warn', parts.join(', ')) : undefined;
+}
+
 export function draw(view) {
   const { status, history, rates, again } = view;
   const { alarms, notices } = problemGroups(status);
   const others = withoutEdgeSites(status);
-  const down = others.peers.filter((link) => isDown(link, status.problems));
+  const down = downLinks(status);
   return [
-    el('section', { class: 'part vitals', 'data-key': 'vitals', 'aria-label': 'Main figures' }, vitals(others, history, down)),
+    el('section', { class: 'part vitals', 'data-key': 'vitals', 'aria-label': 'Main figures' }, vitals(status, history, down)),
     problemsPart('causes', 'Needs attention', alarms, again),
     downLinksPart(status, down, again),
     edgeOverview(view),
@@ -101,11 +112,12 @@ function linksFigure({ peers, problems }, down) {
 
 /** What operators look for first. Figures that the node does not report are left out. */
 function vitals(status, history, down) {
-  const { health: { state }, peers, memory, backup, latency = {} } = status;
+  const { health: { state }, memory, backup, latency = {} } = status;
+  const others = withoutEdgeSites(status);
   const fullIn = history?.full_in_seconds ?? Infinity;
   return figures([
-    ['Health', state === 'ok' ? badge('good', 'No problems') : badge(state === 'failing' ? 'bad' : 'warn', state), !isReady(status) && 'not ready'],
-    peers.length > 0 && linksFigure(status, down),
+    ['Health', state === 'ok' ? cutOffBadge(status) ?? badge('good', 'No problems') : badge(state === 'failing' ? 'bad' : 'warn', state), !isReady(status) && 'not ready'],
+    others.peers.length > 0 && linksFigure(others, down),
     memory && memoryFigure(memory),
     Number.isFinite(history?.free_bytes) && ['Free disk space', el('a', { href: '#/disk' }, bytes(history.free_bytes))],
     backup && ['Last backup', backup.age_seconds === null ? 'none yet' : `${span(backup.age_seconds)} ago`,
@@ -123,20 +135,35 @@ export function peerOrders({ peers }, { id, state, mailbox }) {
   return isUnreachable ? [restartPeer(id), retirePeer(id), sealPeer(id)] : [restartPeer(id)];
 }
 
-/** One row for each peer with links that are down. A link becomes a problem only once work has been stuck on it. */
+/** Those actions as buttons. The ones that can lose writes come after the advice, and have to be unfolded. */
+export function peerActions(status, link, again) {
+  const [harmless, ...destructive] = peerOrders(status, link);
+  const isUnreachable = destructive.length > 0;
+  return [
+    isUnreachable && el('p', null, `Check that ${link.id} is running and reachable. The log is retained for it, and the link reconnects by itself.`),
+    orderButtons([harmless], again),
+    isUnreachable && el('details', { class: 'lost' }, el('summary', null, `If ${link.id} is permanently lost`), orderButtons(destructive, again)),
+  ];
+}
+
+/** One row for each peer that is sealed or has links that are down. A link becomes a problem only once work has been stuck on it. */
 function downLinksPart(status, down, again) {
-  const rows = [...byPeer(down)].map(([id, links]) => {
-    // Of equally bad links the first is shown, and an outgoing one knows why it cannot connect.
-    const link = together(links.toSorted((a, b) => b.direction.localeCompare(a.direction)));
+  const linked = [...byPeer(down)].map(([id, links]) => {
+    const link = worstLink(links);
     return [
       id,
       treeNames([...new Set(links.map(({ tree }) => tree))]),
-      stateOf({ state: shownState(link, status.problems), reason: link.reason && withTimes(link.reason) }),
-      link.lag.entries ? `${behind(link.lag)}, ${bytes(link.lag.bytes)}` : 'none',
-      el('div', { class: 'buttons' }, peerOrders(status, link).map((order) => orderButton(order, again))),
+      stateOf({ state: shownState(link, status.problems), reason: link.reason }),
+      backlogCell(status.peers.filter((each) => each.id === id)),
+      peerActions(status, link, again),
     ];
   });
-  return rows.length > 0 && part('down', 'Links that are down or waiting',
+  const sealed = sealedSites(status).map((id) => [
+    id, 'all', stateOf({ state: 'sealed', reason: 'This site refuses its writes, and retains no log for it.' }), '\u2014',
+    orderButtons([resumePeer(id), retirePeer(id)], again),
+  ]);
+  const rows = [...linked, ...sealed];
+  return rows.length > 0 && part('down', 'Peers that are not replicating',
     table('The worst state of each peer', ['Peer', 'Trees', 'State', 'Lag', 'Actions'], rows, rows.map(([id]) => id)));
 }
 

@@ -1,13 +1,13 @@
 // Shows the problems and notices that the node reports. The node finds their causes and words their advice.
 
 import { orderButton } from './dialog.js';
-import { el, part } from './dom.js';
+import { el, part, prose, why } from './dom.js';
 import {
   acceptProblem, collect, restartPeer, restartSink, resumeConsumer, resumePeer, resumeSink, resumeSource, retirePeer, sealPeer,
   skipItem, takeOverSink, takeOverSource,
 } from './orders.js';
 import { wordOf } from './topology.js';
-import { count, many, moment, visible, withTimes } from './words.js';
+import { count, many, moment, visible } from './words.js';
 
 /**
  * @typedef {{ kind: string, id?: string, cause?: string, subject: Record<string, string>, severity: string,
@@ -74,13 +74,10 @@ export function ordersOf({ id, actions = [], subject: { tree, peer, origin, sink
   return known.filter(({ words }) => words.every(Boolean) && (isNamed(words) || isNamed(words.slice(0, 3))));
 }
 
-/** Shows the parts of a message that are in backticks as code. */
-const withCode = (message) => visible(withTimes(message)).split(/`([^`]+)`/).map((text, at) => (at % 2 ? el('code', null, text) : text));
-
 /** @param {Problem} problem */
 const occurrence = (problem, again) => el('div', { class: 'problem', 'data-key': problem.id },
-  el('p', { class: 'why' }, withCode(problem.description)),
-  problem.advice && el('p', null, el('strong', null, 'What to do: '), withCode(problem.advice)),
+  why(problem.description),
+  problem.advice && el('p', null, el('strong', null, 'What to do: '), prose(problem.advice)),
   el('div', { class: 'buttons' }, ordersOf(problem).map((order) => orderButton(order, again)),
     problem.since_ms > 0 && el('small', { class: 'quiet' }, `Since ${moment(problem.since_ms)}`, problem.id && `, ID ${problem.id}`)));
 

@@ -1,17 +1,17 @@
 // The Replication and delivery page: links, sinks, sources, named readers, consumers, streams and dead letters.
 
-import { deadLettersOf, namedReaders, remoteLinks, sharedTrees, withoutWorker } from './status.js';
-import { orderButton } from './dialog.js';
-import { el, part, table } from './dom.js';
+import { deadLettersOf, namedReaders, remoteLinks, sharedTrees, sizeOfLag, versionOf, withoutWorker } from './status.js';
+import { orderButton, orderButtons } from './dialog.js';
+import { el, part, prose, table } from './dom.js';
 import {
   command, dropLetter, dropSinkLetter, pauseConsumer, pausePeer, pauseSink, replayLetter, restartPeer, restartSink, resumeConsumer,
   pauseSource, replaySinkLetter, resumePeer, resumeSink, resumeSource, skipInStream, skipItem, takeOverSink, takeOverSource,
 } from './orders.js';
-import { edgeList, focusSearch, listQuery, restoreSearch, unlistedTrees, withoutEdgeSites } from './edges.js';
+import { edgeList, focusSearch, listQuery, unlistedTrees, withoutEdgeSites } from './edges.js';
 import { brokenFirst, destinationOf, directionOf, remoteLinkPart, stateOf } from './overview.js';
-import { TREES, askConsumers, askJson, ofTree } from './server.js';
+import { askJson, failureOf, ofTree } from './server.js';
 import { isDown, levelOf, shownState, sourceLag, tableSummary, worstFirst } from './topology.js';
-import { bytes, count, many, moment, span, visible, withTimes } from './words.js';
+import { bytes, count, many, moment, span, visible } from './words.js';
 
 export const title = 'Replication and delivery';
 export const edgeQuery = ({ query }) => listQuery(query);
@@ -22,34 +22,27 @@ const SOURCE_TABLES = 50;
 const NOTABLE_LAG = 5;
 const NONE = '\u2014';
 
-/** How often this page polls the consumers, in milliseconds, and for how many of them it fetches the progress. */
-const CONSUMERS_EVERY = 6_000;
+/** The number of trees whose streams and consumers are fetched without being selected. */
+const TREES = 10;
+/** The number of consumers in each tree whose progress is fetched. */
 const DETAILED = 20;
 /** The number of streams that are listed for each consumer. */
 const STREAMS_OF_CONSUMER = 5;
+/** How often a list is fetched although the status shows no change, and the timeout of that, in milliseconds. */
+const REFRESH_EVERY = 6_000;
+const PATIENCE = 10_000;
 
-/** Data fetched in addition to the status: streams by tree, dead letters by tree or sink, and consumers. */
-const streams = new Map();
-const letters = new Map();
-let consumers = [];
-let consumerErrors = [];
-let askedConsumers = 0;
-let isOpen = false;
+/** The lists that are fetched in addition to the status, by name. Each has its `value` or an `error`. */
+const lists = new Map();
+/** The number of pages of streams to fetch, for each tree that the user has added or extended. */
+const pagesByTree = new Map();
+/** Failed lists are retried one at a time. A tree that is not ready answers slowly, and a browser has few connections. */
+let retries = Promise.resolve();
 
-export function enter({ redraw, status, query }) {
-  restoreSearch(query);
-  // A search or another page of edge sites changes the URL fragment, and needs none of the requests below.
-  if (isOpen) return;
-  isOpen = true;
-  streams.clear();
-  letters.clear();
-  askedConsumers = 0;
-  const sharedFirst = new Set([...sharedTrees(status), ...status.trees]);
-  for (const tree of [...sharedFirst].slice(0, TREES)) readStreams(tree.name, '', redraw);
-}
+export const enter = refresh;
 
 export function leave() {
-  isOpen = false;
+  lists.clear();
 }
 
 /** A link from another page to the search puts the focus there. */
@@ -57,55 +50,111 @@ export function arrive({ query }) {
   if (query.has('search')) focusSearch();
 }
 
-/** Fetches the consumers with their progress, which only this page shows. */
-async function readConsumers(redraw) {
-  askedConsumers = Date.now();
-  const { found: all, errors } = await askConsumers([...streams.keys()]);
-  const details = all.slice(0, DETAILED).map(async ({ id, tree }) =>
-    ({ ...await askJson(ofTree(tree, `streams/__ds/subscriptions/${encodeURIComponent(id)}`)), tree }));
-  const known = await Promise.allSettled(details);
-  consumers = all.map((consumer, at) => known[at]?.value ?? { ...consumer, streams: undefined });
-  consumerErrors = errors;
+/** The trees whose streams and consumers are shown. */
+const shownTrees = (status) => [...new Set([...sharedTrees(status), ...status.trees])].filter(({ name }, at) => at < TREES || pagesByTree.has(name));
+
+/** The trees and sinks that have dead letters. */
+const letterPlaces = (status) => [
+  ...status.trees.map((tree) => ({ key: tree.name, tree: tree.name, number: deadLettersOf(tree) })),
+  ...sinksOf(status).map((sink) => ({ key: `${sink.tree}/${sink.name}`, tree: sink.tree, sink, number: sink.dead_letters })),
+].filter(({ number }) => number > 0);
+
+/** Fetches the lists that are missing, have failed or may have changed, and forgets those that are no longer shown. */
+export function refresh({ status, redraw }) {
+  const wanted = [
+    ...shownTrees(status).map((tree) => {
+      const pages = pagesByTree.get(tree.name) ?? 1;
+      return [`streams ${tree.name}`, `${versionOf(status, tree)} ${pages}`, (get) => readStreams(tree.name, pages, get)];
+    }),
+    ...letterPlaces(status).map((place) => [`letters ${place.key}`, place.number, (get) => readLetters(place, get)]),
+  ];
+  for (const name of lists.keys()) {
+    if (!wanted.some(([other]) => other === name)) lists.delete(name);
+  }
+  for (const [name, version, read] of wanted) {
+    if (!lists.has(name)) lists.set(name, {});
+    const list = lists.get(name);
+    const isCurrent = !list.error && list.version === version && Date.now() - list.at < REFRESH_EVERY;
+    if (isCurrent || list.isLoading) continue;
+    Object.assign(list, { version, at: Date.now(), isLoading: true });
+    const start = () => load(list, read, redraw);
+    if (list.error) retries = retries.then(start);
+    else start();
+  }
+}
+
+async function load(list, read, redraw) {
+  const signal = AbortSignal.timeout(PATIENCE);
+  try {
+    Object.assign(list, { value: await read((path) => askJson(path, { signal })), error: undefined });
+  } catch (error) {
+    Object.assign(list, { value: undefined, error: failureOf(error) });
+  }
+  list.isLoading = false;
   redraw();
 }
 
-async function readStreams(tree, after, redraw) {
-  const known = after ? streams.get(tree).found : [];
-  streams.set(tree, { found: known });
-  try {
-    const query = new URLSearchParams({ limit: STREAMS, ...(after && { after }) });
-    const page = await askJson(`${ofTree(tree, 'streams')}?${query}`);
-    streams.set(tree, { found: [...known, ...page.streams], next: page.next });
-  } catch (error) {
-    streams.set(tree, { found: known, said: error.message });
+/** Fetches up to `pages` pages of a list, whose items are in the field `field`. */
+async function readPages(path, field, query, pages, get) {
+  const [found, parameters] = [[], new URLSearchParams(query)];
+  for (let number = 0; number < pages; number += 1) {
+    const page = await get(`${path}?${parameters}`);
+    found.push(...page[field]);
+    if (!page.next) return { found, hasMore: false };
+    parameters.set('after', page.next);
   }
-  redraw();
+  return { found, hasMore: true };
+}
+
+/** Fetches the streams of a tree, and its consumers with their progress. */
+async function readStreams(tree, pages, get) {
+  const path = ofTree(tree, 'streams/__ds/subscriptions');
+  const { found: listed } = await readPages(path, 'subscriptions', {}, Infinity, get);
+  const details = await Promise.allSettled(listed.slice(0, DETAILED).map(({ id }) => get(`${path}/${encodeURIComponent(id)}`)));
+  // The streams come last, so that none is shorter than its consumers say.
+  const { found: streams, hasMore } = await readPages(ofTree(tree, 'streams'), 'streams', { limit: STREAMS }, pages, get);
+  return {
+    consumers: listed.map((consumer, at) => ({ ...(details[at]?.value ?? { ...consumer, streams: undefined }), tree })),
+    streams: streams.map((stream) => ({ tree, ...stream })),
+    hasMore,
+  };
+}
+
+async function readLetters({ tree, sink }, get) {
+  const path = sink
+    ? `/v1/admin/dead-letters/${encodeURIComponent(sink.name)}?tree=${encodeURIComponent(tree)}`
+    : `/v1/admin/trees/${encodeURIComponent(tree)}/dead-letters`;
+  return (await get(path)).dead_letters;
 }
 
 export function draw(view) {
   const { status, again, redraw } = view;
-  if (Date.now() - askedConsumers >= CONSUMERS_EVERY) readConsumers(redraw);
-  const isAside = status.trees.some(deadLettersOf) || status.sinks.some((sink) => sink.dead_letters);
-  const named = status.trees.flatMap(namedReaders);
-  const others = withoutEdgeSites(status);
+  const [places, named, others] = [letterPlaces(status), status.trees.flatMap(namedReaders), withoutEdgeSites(status)];
+  const trees = shownTrees(status).map(({ name }) => ({ name, ...lists.get(`streams ${name}`) }));
+  const consumers = trees.flatMap(({ value }) => value?.consumers ?? []);
+  const addPage = (tree, pages) => {
+    pagesByTree.set(tree, pages);
+    refresh(view);
+    redraw();
+  };
   const parts = [
-    isAside && part('letters', 'Dead letters', letterLists(status, redraw, again)),
-    others.peers.length > 0 && part('links', 'Peers', linkTables(others, again)),
+    places.length > 0 && part('letters', 'Dead letters', places.map((place) => letterList(place, again))),
+    (others.peers.length > 0 || others.members?.length > 0) && part('links', 'Peers', linkTables(others, again)),
     edgeList(view),
     remoteLinkPart(remoteLinks(status)),
     status.sinks.length > 0 && part('sinks', 'Sinks', sinkTable(status, again)),
-    status.sources?.length > 0 && part('sources', 'Sources', sourceTable(status.sources, again), status.sources.map((source) => copiedTables(source, status))),
+    status.sources?.length > 0 && part('sources', 'Sources', sourceTable(status.sources, again), status.sources.map(copiedTables)),
     named.length > 0 && part('named', 'Named readers', namedTable(named)),
-    otherTrees(status, redraw),
+    otherTrees(status, trees, addPage),
     unlistedTrees(status),
-    consumers.length + consumerErrors.length > 0 && part('consumers', 'Consumers', consumerErrors.map((error) => el('p', { role: 'status' }, error)),
-      consumers.length > 0 && consumerTable(() => { readConsumers(redraw); again(); })),
-    [...streams.values()].some(({ found, said }) => found.length || said) && part('streams', 'Streams', streamTable(redraw)),
+    consumers.length > 0 && part('consumers', 'Consumers', consumerTable(consumers, again)),
+    trees.some(({ value, error }) => error || value?.streams.length) && part('streams', 'Streams', streamTable(trees, addPage)),
   ];
-  return parts.some(Boolean) ? parts : el('p', null, 'This site has no peers, sinks, sources, named readers, consumers or streams.');
+  if (parts.some(Boolean)) return parts;
+  return el('p', null, trees.every(({ value }) => value) ? 'This site has no peers, sinks, sources, named readers, consumers or streams.' : 'Loading\u2026');
 }
 
-const behind = (lag) => (lag.entries ? `${many(lag.entries, 'record')}, ${bytes(lag.bytes)}, ${span(lag.seconds)}`
+const behind = (lag) => (lag.entries ? `${many(lag.entries, 'record')}${sizeOfLag(lag)}, ${span(lag.seconds)}`
   : lag.seconds >= 1 ? `last caught up ${span(lag.seconds)} ago` : 'none');
 
 /** The progress of a link through its mailbox. */
@@ -120,7 +169,7 @@ function linkTable(status, links) {
     link.id,
     link.tree,
     link.mailbox ? [directionOf(link.direction), mailboxOf(link.mailbox)] : directionOf(link.direction),
-    stateOf({ state: shownState(link, status.problems), reason: link.reason && withTimes(link.reason) }),
+    stateOf({ state: shownState(link, status.problems), reason: link.reason }),
     behind(link.lag),
     link.last_ack ? moment(link.last_ack) : NONE,
   ]);
@@ -162,6 +211,12 @@ const sinksOf = ({ sinks, sink_streams: byTree = {} }) => sinks.map((sink) => {
   return Array.isArray(patterns) ? { ...sink, patterns } : sink;
 });
 
+/** A sink that was removed from the configuration has no actions here. Its state names the command that releases the log. */
+function sinkOrders(sink) {
+  if (sink.state === 'removed') return [];
+  return sink.state === 'paused' ? [resumeSink(sink)] : [sink.state === 'standby' ? takeOverSink(sink) : restartSink(sink), pauseSink(sink)];
+}
+
 function sinkTable(status, again) {
   const rows = sinksOf(status).map((sink) => [
     sink.name,
@@ -171,21 +226,19 @@ function sinkTable(status, again) {
     behind(sink.lag),
     [sink.checkpoint ? el('code', null, sink.checkpoint) : NONE, el('p', null, `${many(sink.delivered, 'record')} delivered since startup`)],
     failuresOf(sink),
-    el('div', { class: 'buttons' }, sink.state === 'paused'
-      ? orderButton(resumeSink(sink), again)
-      : [orderButton(sink.state === 'standby' ? takeOverSink(sink) : restartSink(sink), again), orderButton(pauseSink(sink), again)]),
+    orderButtons(sinkOrders(sink), again),
   ]);
   return table('Sinks deliver the changes of a tree to another system', ['Sink', 'Tree', 'Destination', 'State', 'Lag', 'Position', 'Failures', 'Actions'], rows,
     status.sinks.map((sink) => `${sink.tree} ${sink.name}`));
 }
 
 /** The tables that a source copies, with those that need attention first. */
-function copiedTables(source, status) {
+function copiedTables(source) {
   const tables = worstFirst((source.tables ?? []).map((each) => ({ ...each, level: levelOf(each.state) })));
   const rows = tables.slice(0, SOURCE_TABLES).map(({ name, state, problem, rows: read, estimated_rows: estimate }) =>
     [visible(name), stateOf({ state, reason: problem }), read ? `${count(read)}${estimate > read ? ` of about ${count(estimate)}` : ''}` : NONE]);
   return rows.length > 0 && [
-    table(`${source.name}: ${tableSummary(source, status)}`, ['Table', 'State', 'Rows read'], rows, tables.map(({ name }) => name)),
+    table(`${source.name}: ${tableSummary(source)}`, [source.type === 'trees' ? 'Tree' : 'Table', 'State', 'Rows read'], rows, tables.map(({ name }) => name)),
     tables.length > rows.length && el('p', null, `and ${many(tables.length - rows.length, 'more table')}`),
   ];
 }
@@ -204,8 +257,7 @@ function sourceTable(sources, again) {
       source.partial_transaction ? el('p', null, 'A transaction is partly applied.') : null,
       el('p', null, `${many(source.applied, 'change')} applied${source.skipped ? ` and ${count(source.skipped)} skipped` : ''} since startup`)],
     failuresOf(source),
-    el('div', { class: 'buttons' }, [remedyOf(source), source.state !== 'paused' && pauseSource(source)]
-      .filter(Boolean).map((order) => orderButton(order, again))),
+    orderButtons([remedyOf(source), !['paused', 'removed'].includes(source.state) && pauseSource(source)], again),
   ]);
   return table('Sources bring the changes of another system into a tree', ['Source', 'Tree', 'Reads from', 'State', 'Lag', 'Position', 'Failures', 'Actions'], rows,
     sources.map((source) => `${source.tree} ${source.name}`));
@@ -233,7 +285,7 @@ function progress({ id, tree, streams: all, streams_truncated: isTruncated }) {
 /** Lists the streams in which a consumer that retries forever is stuck. */
 function stuckStreams(consumer, again) {
   return el('ul', null, consumer.stuck_streams.slice(0, STREAMS_OF_CONSUMER).map(({ path, position_lost: isLost, failures, error }) =>
-    el('li', { 'data-key': path }, visible(`${path}: ${isLost ? 'position lost' : many(failures, 'failure')}, ${error} `),
+    el('li', { 'data-key': path }, prose(`${path}: ${isLost ? 'position lost' : many(failures, 'failure')}, ${error} `),
       orderButton(skipInStream(consumer, path), again))));
 }
 
@@ -241,20 +293,20 @@ function stuckStreams(consumer, again) {
 const modeOf = ({ webhook, retry_forever: retriesForever }) =>
   (webhook ? `Webhook to ${webhook.url.split(/[/?]/)[2]}` : retriesForever && 'Retries forever');
 
-function consumerTable(again) {
+function consumerTable(consumers, again) {
   const rows = consumers.map((consumer) => {
     const { state, reason, error, holder, stream, failures, retry_at_ms: next } = consumer.now;
+    // A consumer is `waking` while it has work that no worker has claimed.
+    const shown = state === 'waking' && !consumer.webhook ? 'no_worker' : state;
     const tried = failures ? `${count(failures)} in a row${consumer.webhook ? '' : ` on an item in ${stream}`}, next retry at ${moment(Number(next))}` : NONE;
     return [
       [visible(consumer.id), modeOf(consumer) && el('p', null, modeOf(consumer))],
       consumer.tree,
       consumer.home ?? NONE,
-      stateOf({ state, reason: reason || error || (holder && `${consumer.shared ? 'workers' : 'worker'}: ${holder}`) || withoutWorker(consumer) }),
+      stateOf({ state: shown, reason: reason || error || (holder && `${consumer.shared ? 'workers' : 'worker'}: ${holder}`) || withoutWorker(consumer) }),
       progress(consumer),
       consumer.stuck_streams?.length ? stuckStreams(consumer, again) : visible(tried),
-      el('div', { class: 'buttons' }, state === 'paused'
-        ? [orderButton(resumeConsumer(consumer), again), orderButton(skipItem(consumer), again)]
-        : orderButton(pauseConsumer(consumer), again)),
+      orderButtons(state === 'paused' ? [resumeConsumer(consumer), skipItem(consumer)] : [pauseConsumer(consumer)], again),
     ];
   });
   return table('Consumers process the items of streams in order', ['Consumer', 'Tree', 'Home site', 'State', 'Items processed', 'Failures', 'Actions'], rows,
@@ -266,11 +318,12 @@ function keysOf({ key_prefix: prefix, missing_key: missing }) {
   return prefix ? ` (keys under ${visible(prefix)}${missing ? `, waiting for ${visible(missing)}` : ''})` : '';
 }
 
-function streamTable(redraw) {
-  const said = [...streams].filter(([, { said }]) => said).map(([tree, { said }]) => el('p', { role: 'status' }, `${tree}: ${said}`));
-  const all = [...streams].flatMap(([tree, { found }]) => found.map((stream) => ({ tree, ...stream })));
-  const more = [...streams].filter(([, { next }]) => next).map(([tree, { next }]) =>
-    el('button', { type: 'button', onclick: () => readStreams(tree, next, redraw) }, `Load more from ${tree}`));
+function streamTable(trees, addPage) {
+  const said = trees.filter(({ error }) => error).map(({ name, error }) =>
+    el('p', { role: 'status' }, prose(`Could not list the streams and consumers of ${name}: ${error}`)));
+  const all = trees.flatMap(({ value }) => value?.streams ?? []);
+  const more = trees.filter(({ value }) => value?.hasMore).map(({ name }) =>
+    el('button', { type: 'button', onclick: () => addPage(name, (pagesByTree.get(name) ?? 1) + 1) }, `Load more from ${name}`));
   if (!all.length) return said;
   const rows = all.map((stream) => [
     visible(stream.path) + keysOf(stream),
@@ -283,57 +336,33 @@ function streamTable(redraw) {
     all.map((stream) => `${stream.tree} ${stream.path}`)), el('div', { class: 'buttons' }, more)];
 }
 
-function otherTrees(status, redraw) {
-  const others = status.trees.filter((tree) => !streams.has(tree.name));
-  const select = ({ target }) => {
-    askedConsumers = 0;
-    if (target.value) readStreams(target.value, '', redraw);
-  };
-  return others.length > 0 && el('p', null, `Consumers and streams are shown for ${count(streams.size)} of ${many(streams.size + others.length, 'tree')}. `,
+function otherTrees(status, shown, addPage) {
+  const others = status.trees.filter((tree) => shown.every(({ name }) => name !== tree.name));
+  const select = ({ target }) => target.value && addPage(target.value, 1);
+  return others.length > 0 && el('p', null, `Consumers and streams are shown for ${count(shown.length)} of ${many(status.trees.length, 'tree')}. `,
     el('label', { for: 'other-trees' }, 'Add a tree'), ' ',
     el('select', { id: 'other-trees', onchange: select },
       el('option', { value: '' }, 'Select a tree'), others.map((tree) => el('option', { 'data-key': tree.name, value: tree.name }, tree.name))));
 }
 
-function letterLists(status, redraw, again) {
-  const places = [
-    ...status.trees.filter(deadLettersOf).map((tree) => ({ tree: tree.name, number: deadLettersOf(tree) })),
-    ...sinksOf(status).filter((sink) => sink.dead_letters).map((sink) => ({ tree: sink.tree, sink, number: sink.dead_letters })),
-  ];
-  return places.map(({ tree, sink, number }) => {
-    const key = sink ? `${tree}/${sink.name}` : tree;
-    const known = letters.get(key);
-    const read = async () => {
-      const path = sink
-        ? `/v1/admin/dead-letters/${encodeURIComponent(sink.name)}?tree=${encodeURIComponent(tree)}`
-        : `/v1/admin/trees/${encodeURIComponent(tree)}/dead-letters`;
-      letters.set(key, { ...letters.get(key), number });
-      try {
-        letters.set(key, { number, found: (await askJson(path)).dead_letters });
-      } catch (error) {
-        letters.set(key, { number, said: error.message });
-      }
-      redraw();
-    };
-    if (known?.number !== number) read();
-    const done = () => { read(); again(); };
-    return el('div', { 'data-key': key },
-      el('h3', null, sink ? `Rejected by the destination of ${sink.name} (${tree})` : `Could not be applied to ${tree}`),
-      known?.said && el('p', { role: 'status' }, known.said),
-      known?.found && letterTable(known.found, sink, tree, done));
-  });
+function letterList({ key, tree, sink }, again) {
+  const { value, error } = lists.get(`letters ${key}`) ?? {};
+  return el('div', { 'data-key': key },
+    el('h3', null, sink ? `Rejected by the destination of ${sink.name} (${tree})` : `Could not be applied to ${tree}`),
+    error && el('p', { role: 'status' }, prose(error)),
+    value && letterTable(value, sink, tree, again));
 }
 
 function letterTable(found, sink, tree, done) {
   const rows = found.map((letter) => [
     [visible(letter.key ?? letter.key_base64 ?? NONE), letter.records > 1 && ` and ${many(letter.records - 1, 'more record')}`],
     `${letter.op ?? 'unknown'}, ${bytes(letter.value_bytes ?? letter.bytes ?? 0)}`,
-    visible(withTimes(letter.reason ?? letter.error ?? '')),
+    prose(letter.reason ?? letter.error ?? ''),
     moment(letter.first_seen_ms ?? letter.parked_ms),
     el('code', null, letter.dot),
-    el('div', { class: 'buttons' }, sink
-      ? [!sink.patterns && orderButton(replaySinkLetter(sink, letter.dot), done), orderButton(dropSinkLetter(sink, letter.dot), done)]
-      : [orderButton(replayLetter(tree, letter.dot), done), orderButton(dropLetter(tree, letter.dot), done)]),
+    orderButtons(sink
+      ? [!sink.patterns && replaySinkLetter(sink, letter.dot), dropSinkLetter(sink, letter.dot)]
+      : [replayLetter(tree, letter.dot), dropLetter(tree, letter.dot)], done),
   ]);
   const caption = sink?.patterns
     ? 'Stream items cannot be replayed. Append an item again if it is still needed, and then drop it here'

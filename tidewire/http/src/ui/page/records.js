@@ -1,11 +1,12 @@
 // The Records page: scans the keys of a tree by prefix, or follows its changes or its conflicts live.
 
 import { copied } from './dialog.js';
-import { badge, el, part, table } from './dom.js';
+import { badge, el, part, prose, table } from './dom.js';
 import { treeQuery, unlistedTrees } from './edges.js';
 import { closeElements, elementsPart, openElements, sizeOf, typeName } from './elements.js';
 import { command } from './orders.js';
-import { ask, askJson, ofTree } from './server.js';
+import { ask, failureOf, ofTree } from './server.js';
+import { wordOf } from './topology.js';
 import { closeTrace, openTrace, tracePart } from './trace.js';
 import { affects, bytes, count, dump, escaped, exactMoment, fromBase64, indented, many, millisOf, moment, sentence, visible } from './words.js';
 
@@ -20,8 +21,17 @@ const SHOWN = 640;
 
 const FORMS = ['text', 'JSON', 'bytes'];
 
+/**
+ * What a search has found. `readAt` is the time of its first page, and `gaps` has the node's reasons why it may lack keys.
+ * `mayRecover` is set after a failure that can end by itself.
+ */
+const noResults = () => ({
+  rows: [], next: undefined, said: '', readAt: undefined, gaps: undefined, mayRecover: false,
+  isCaughtUp: false, seen: 0, cursor: undefined, hasGap: false, whole: new Set(),
+});
+
 /** The state of the page. `mode` is `keys`, `live` or `conflicts`. */
-const view = { tree: '', prefix: '', form: 'text', mode: 'keys', isCaughtUp: false, rows: [], next: undefined, said: '', seen: 0, cursor: undefined, hasGap: false, whole: new Set() };
+const view = { tree: '', prefix: '', form: 'text', mode: 'keys', ...noResults() };
 let following;
 /** The number of the latest request for a page. Responses to earlier ones are dropped, so that no key appears twice. */
 let lastRequest = 0;
@@ -34,6 +44,11 @@ export function enter({ args, query, status, redraw: draw }) {
   view.tree = args[0] ?? (view.tree || (status?.trees[0]?.name ?? ''));
   view.prefix = query.get('prefix') ?? '';
   restart(['conflicts', 'live'].find((mode) => query.has(mode)) ?? 'keys');
+}
+
+/** Repeats a search that failed because the node was away or the tree was not ready. */
+export function refresh() {
+  if (view.mayRecover) more();
 }
 
 export function leave() {
@@ -53,7 +68,7 @@ function restart(mode) {
   closeTrace();
   closeElements();
   lastRequest += 1;
-  Object.assign(view, { mode, isCaughtUp: false, rows: [], next: undefined, said: '', seen: 0, cursor: undefined, hasGap: false, whole: new Set() });
+  Object.assign(view, { mode }, noResults());
   if (!view.tree) return;
   if (mode === 'keys') more();
   else follow();
@@ -65,16 +80,20 @@ async function more() {
   const query = new URLSearchParams({ limit: PAGE, prefix });
   if (next?.text !== undefined) query.set('after', next.text);
   if (next?.base64 !== undefined) query.set('after_base64', next.base64);
-  view.said = 'Loading\u2026';
+  Object.assign(view, { said: view.said || 'Loading\u2026', mayRecover: false });
   redraw();
   try {
-    const page = await askJson(`${ofTree(tree, 'keys')}?${query}`);
+    const answer = await ask(`${ofTree(tree, 'keys')}?${query}`);
+    const page = await answer.json();
     if (request !== lastRequest) return;
+    view.readAt ??= Date.now();
+    view.gaps ??= answer.headers.get('Tidewire-Incomplete');
     view.rows = [...view.rows, ...page.entries];
     view.next = page.next_base64 !== undefined ? { base64: page.next_base64 } : page.next === null ? undefined : { text: page.next };
     view.said = '';
   } catch (error) {
-    view.said = error.message;
+    if (request !== lastRequest) return;
+    Object.assign(view, { said: failureOf(error), mayRecover: !error.status || [401, 503].includes(error.status) });
   }
   redraw();
 }
@@ -108,7 +127,7 @@ async function follow() {
       if (signal.aborted) return;
       // The log was recreated, so the cursor is invalid.
       if (error.status === 409) Object.assign(view, { cursor: undefined, hasGap: true });
-      view.said = `${sentence(error.status ? error.message : 'The node is not responding')} Reconnecting\u2026`;
+      view.said = `${failureOf(error)} Reconnecting\u2026`;
     }
     drawSoon();
     await new Promise((done) => setTimeout(done, 1000));
@@ -160,15 +179,17 @@ export function draw({ status }) {
     el('fieldset', null, el('legend', null, 'Show values as'), FORMS.map((name) => el('label', null,
       el('input', { type: 'radio', name: 'form', value: name, checked: view.form === name, onchange: () => { view.form = name; redraw(); } }), name))));
   const [heading, heads, words] = {
-    keys: [`Records in ${view.tree}`, ['Key', 'Value', 'Written', 'Origin', 'Expires'], ['scan', view.tree, ...(view.prefix ? ['--prefix', view.prefix] : [])]],
+    keys: [`Records in ${view.tree}`, ['Key', 'Value', 'Written', 'Origin', 'Expires'], ['scan', view.tree]],
     live: [`Changes to ${view.tree}`, ['Key', 'Change', 'Value', 'Written', 'Origin', 'Expires'], ['watch', view.tree]],
     conflicts: [`Conflicts in ${view.tree}`, ['Key', 'Lost change', 'Lost value', 'Written', 'Origin', 'Lost to'], ['watch', view.tree, '--conflicts']],
   }[view.mode];
   return [tracePart(redraw), elementsPart(redraw), part('records', heading, form, unlistedTrees(status),
-    el('p', { role: 'status', class: 'outcome' }, view.said || summary()),
+    el('p', { role: 'status', class: 'outcome' }, view.said ? prose(view.said) : summary()),
+    view.readAt && el('p', { class: 'quiet' }, `As of ${moment(view.readAt)}. Search again to refresh.`),
+    view.gaps && el('p', null, badge('warn', 'Incomplete'), ` Other sites may have more keys (${wordOf(view.gaps)}).`),
     view.rows.length > 0 && table(view.mode === 'keys' ? 'Sorted by key' : 'Newest first', [...heads, 'Actions'], view.rows.map(row), view.rows.map(keyOf)),
     view.mode === 'keys' && view.next && el('div', { class: 'buttons' }, el('button', { type: 'button', onclick: more }, 'Load more')),
-    copied(command(words)))];
+    copied(command([...words, ...(view.prefix ? ['--prefix', view.prefix] : [])])))];
 }
 
 function conflictSummary(shown) {

@@ -1,5 +1,7 @@
 // The server's answers, and the token that it may ask for. The token stays in the session of this tab.
 
+import { sentence } from './words.js';
+
 // A proxy may serve several nodes under different paths of one origin, and each has its own token.
 const TOKEN = `tidewire-token ${location.pathname}`;
 
@@ -15,6 +17,20 @@ export class Refusal extends Error {
 export const hasToken = () => sessionStorage.getItem(TOKEN) !== null;
 export const keepToken = (token) => sessionStorage.setItem(TOKEN, token);
 export const forgetToken = () => sessionStorage.removeItem(TOKEN);
+
+/** Each role includes those before it. */
+const ROLES = ['read', 'write', 'admin'];
+let ownRole = 'admin';
+
+/** Records the role that the node reports for this tab's token. */
+export function noteRole(role = 'admin') {
+  ownRole = role;
+}
+
+export const hasRole = (role) => ROLES.indexOf(ownRole) >= ROLES.indexOf(role);
+
+/** Says why a request has failed. */
+export const failureOf = (error) => sentence(error.status ? error.message : 'The node is not responding');
 
 /** One request. An answer that is no success becomes a `Refusal`; without an answer, fetch's own error. */
 export async function ask(path, { method = 'GET', signal, headers = {}, body } = {}) {
@@ -37,29 +53,6 @@ export async function ask(path, { method = 'GET', signal, headers = {}, body } =
 
 export async function askJson(path, options) {
   return (await ask(path, options)).json();
-}
-
-/** The number of trees whose streams and consumers are fetched without being selected. */
-export const TREES = 10;
-
-/** Fetches the consumers of the named trees. Returns them in `found`, and a message for each failed tree in `errors`. */
-export async function askConsumers(trees) {
-  const asked = trees.map(async (tree) => {
-    const found = [];
-    let after = null;
-    do {
-      const query = after ? `?${new URLSearchParams({ after })}` : '';
-      const page = await askJson(ofTree(tree, `streams/__ds/subscriptions${query}`));
-      found.push(...page.subscriptions);
-      after = page.next;
-    } while (after);
-    return found.map((consumer) => ({ ...consumer, tree }));
-  });
-  const results = await Promise.allSettled(asked);
-  return {
-    found: results.flatMap(({ value }) => value ?? []),
-    errors: results.flatMap(({ reason }, at) => (reason ? `Could not list the consumers of ${trees[at]}: ${reason.message}` : [])),
-  };
 }
 
 /** The path of something of a tree. */

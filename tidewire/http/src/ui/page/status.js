@@ -1,6 +1,6 @@
 // Groups and sums the parts of a status that several pages show. Does no I/O and no drawing.
 
-import { many, moment, span } from './words.js';
+import { bytes, many, moment, span } from './words.js';
 
 const GRAVE = { refused: 5, fell_off: 4, connecting: 3, waiting: 2, paused: 1 };
 
@@ -39,12 +39,33 @@ export function byPeer(links) {
   return peers;
 }
 
-/** Combines links into one, with the worst state, the longest lag and the total of records and bytes. */
-export function together(links) {
-  const worst = [...links].sort((a, b) => (GRAVE[b.state] ?? (b.state === 'streaming' ? 0.5 : 0)) - (GRAVE[a.state] ?? (a.state === 'streaming' ? 0.5 : 0)))[0];
-  const sum = (of) => links.reduce((all, link) => all + link.lag[of], 0);
-  return { ...worst, lag: { entries: sum('entries'), bytes: sum('bytes'), seconds: Math.max(...links.map((link) => link.lag.seconds)) } };
+const gravity = ({ state }) => GRAVE[state] ?? (state === 'streaming' ? 0.5 : 0);
+
+/** Returns the link in the worst state. Of equally bad ones it prefers an outgoing link, which knows why it cannot connect. */
+export const worstLink = (links) => links.toSorted((a, b) => gravity(b) - gravity(a) || b.direction.localeCompare(a.direction))[0];
+
+/**
+ * Sums the records that wait on the links of one direction, with the age of the oldest. A link without such records is
+ * left out, because its lag only measures how long it has been down.
+ * @param {'send' | 'receive'} direction
+ */
+export function backlog(links, direction = 'send') {
+  const lags = links.filter((link) => link.direction === direction && link.lag.entries > 0).map(({ lag }) => lag);
+  const sum = (of) => lags.reduce((all, lag) => all + lag[of], 0);
+  return { entries: sum('entries'), bytes: sum('bytes'), seconds: Math.max(0, ...lags.map(({ seconds }) => seconds)) };
 }
+
+/** The names of the sealed sites, apart from edge sites, whose summary counts them. */
+export function sealedSites(status) {
+  const edges = edgeNames(status);
+  return (status.members ?? []).filter(({ id, sealed }) => sealed && !edges.has(id)).map(({ id }) => id);
+}
+
+/** Identifies the contents of a tree, which stay the same for as long as its log does not grow. */
+export const versionOf = (status, tree) => `${status.boot} ${tree.log.next}`;
+
+/** The number of keys in a tree, without those in which it stores streams and consumers. */
+export const keysIn = (tree) => tree.keys ?? tree.entries;
 
 /**
  * Returns the links between other sites, each with its trees. Trees in which a link has the same state share an entry,
@@ -82,8 +103,11 @@ export function holders(status, tree) {
   return all.filter((holder) => holder.bytes > 0).sort((a, b) => b.bytes - a.bytes);
 }
 
-/** Describes a lag: "2,506 records behind (48 s)". */
-export const behind = ({ entries, seconds }) => `${many(entries, 'record')} behind (${span(seconds)})`;
+/** Describes a lag: "2,506 records behind (48 s)". Returns '' if no record waits. */
+export const behind = ({ entries, seconds }) => (entries ? `${many(entries, 'record')} behind (${span(seconds)})` : '');
+
+/** The size of a lag, to follow its number of records. A small one is left out, because the node estimates it from a coarse index. */
+export const sizeOfLag = (lag) => (lag.bytes >= 1 << 20 ? `, ${bytes(lag.bytes)}` : '');
 
 /** Returns the number of bytes by which this site's logs grew in the last hour. */
 export function growth(history) {

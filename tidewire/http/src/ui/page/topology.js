@@ -1,6 +1,6 @@
 // Derives the places and links of the map from a status. Does no I/O and no drawing.
 
-import { behind, byPeer, edgeNames, remoteLinks, sharedTrees, together, unlistedEdges } from './status.js';
+import { backlog, behind, byPeer, edgeNames, keysIn, remoteLinks, sealedSites, sharedTrees, unlistedEdges } from './status.js';
 import { bytes, count, many, moment, span } from './words.js';
 
 const LEVELS = {
@@ -8,6 +8,7 @@ const LEVELS = {
   backing_off: 'bad', leased: 'busy', waking: 'busy', idle: 'good', waiting: 'warn', fell_off: 'warn', starting: 'quiet', paused: 'quiet', stopped: 'quiet', removed: 'warn',
   standby: 'good', taking_over: 'warn', snapshot: 'busy', silent: 'bad', writing: 'busy', reading_bundles: 'busy',
   current: 'good', copying: 'busy', comparing: 'busy', stale: 'bad', left_out: 'warn', overdue: 'bad', away: 'quiet', connected: 'good',
+  behind: 'busy', no_worker: 'warn', sealed: 'warn',
 };
 const WORST_FIRST = ['bad', 'warn', 'quiet', 'busy', 'good'];
 
@@ -35,12 +36,12 @@ export const sourceLag = ({ lag_entries: entries, lag_bytes: size, lag_seconds: 
   typeof entries === 'number' && many(entries, 'change'), typeof size === 'number' && bytes(size), typeof seconds === 'number' && span(seconds),
 ].filter(Boolean).join(', ');
 
-/** Summarizes the tables of a source: "3 of 5 tables current". A paged status lists only some of the trees that a source collects. */
-export function tableSummary({ type, tables = [] }, status) {
-  const noun = type === 'trees' && unlistedEdges(status) ? 'listed table' : 'table';
+/** Summarizes the tables of a source: "3 of 5 tables current". A source that collects trees reports only those that are not current. */
+export function tableSummary({ type, tables = [] }) {
+  if (type === 'trees') return tables.length ? `${many(tables.length, 'tree')} not current` : '';
   const published = tables.filter(({ state }) => state !== 'removed');
   const current = published.filter(({ state }) => state === 'current').length;
-  return published.length ? `${count(current)} of ${many(published.length, noun)} current` : '';
+  return published.length ? `${count(current)} of ${many(published.length, 'table')} current` : '';
 }
 
 /** Adds the level of a place. One that has a health problem never looks fine, whatever its state. */
@@ -49,8 +50,6 @@ function judged(place, { problems = [] }, isAbout) {
   const level = own.length && levelOf(place.state) !== 'bad' ? 'warn' : levelOf(place.state);
   return { ...place, level, problems: own.map(({ description }) => description) };
 }
-
-const lagOf = (lag) => (lag.entries ? behind(lag) : '');
 
 function homesOf({ homes = [] }, site) {
   const trees = homes.filter(({ home }) => home === site).map(({ tree }) => tree);
@@ -63,7 +62,7 @@ function peerPlace(status, name, links) {
   const [{ state }] = worstFirst(states.map((shown) => ({ state: shown, level: levelOf(shown) })));
   const { mailbox } = links[0];
   const heard = Math.max(...links.map((link) => link.mailbox?.last_heard_ms ?? 0));
-  const arriving = together(incoming).lag.entries;
+  const arriving = backlog(links, 'receive').entries;
   return judged({
     name,
     state,
@@ -71,7 +70,7 @@ function peerPlace(status, name, links) {
     outgoing: outgoing.length > 0,
     incoming: incoming.length > 0,
     kind: mailbox ? `${mailbox.type} mailbox` : homesOf(status, name) || 'site',
-    detail: lagOf(together(outgoing).lag) || (arriving && `${many(arriving, 'record')} to receive`)
+    detail: behind(backlog(links)) || (arriving && `${many(arriving, 'record')} to receive`)
       || (heard && `last heard ${moment(heard)}`) || (state === 'caught_up' ? 'no lag' : ''),
   }, status, ({ peer, origin }) => (peer ?? origin) === name);
 }
@@ -108,15 +107,19 @@ function edgePlaces(status, peers) {
     // The order of the node changes with the states, and a box should stay where it is.
     return edges.toSorted((a, b) => a.id.localeCompare(b.id)).map((site) => edgePlace(status, site, peers.get(site.id)));
   }
-  const { total, states: { overdue = 0, connected = 0 }, with_problems: withProblems } = summary;
-  const state = connected > 0 && !overdue ? 'connected' : edgeStates(summary)[0];
+  const { total, states, with_problems: withProblems } = summary;
+  const [state] = edgeStates(summary);
+  // The node lists the absent site with the largest backlog before the other absent ones.
+  const waiting = edges.filter((site) => site.state !== 'connected')
+    .map(({ id }) => ({ id, ...backlog(peers.get(id) ?? []) })).find(({ entries }) => entries > 0);
   return [{
     name: many(total, 'edge site'),
     kind: '',
     state,
-    level: withProblems > 0 && !overdue ? 'warn' : levelOf(state),
-    detail: `${count(connected)} of ${count(total)} connected`,
-    note: withProblems > 0 && `${count(withProblems)} with problems`,
+    label: `${count(states[state])} ${state}`,
+    level: withProblems > 0 && state !== 'overdue' ? 'warn' : levelOf(state),
+    detail: `${count(states.connected ?? 0)} of ${count(total)} connected`,
+    note: withProblems > 0 ? `${count(withProblems)} with problems` : waiting && `${waiting.id} lacks ${many(waiting.entries, 'record')}`,
     outgoing: true,
     incoming: true,
     problems: [],
@@ -137,15 +140,15 @@ function pairsOf(status) {
 
 /** Returns this site, the other sites, the sources and the sinks, and the links between pairs of other sites. */
 export function topology(status) {
-  const [peers, pairs, isPaged] = [byPeer(status.peers), pairsOf(status), unlistedEdges(status) > 0];
+  const [peers, pairs, sealed, isPaged] = [byPeer(status.peers), pairsOf(status), sealedSites(status), unlistedEdges(status) > 0];
   // In a paged status, a writer that is not a member may be an edge site of another page, which has its place already.
   const writers = status.trees.flatMap(({ frontier }) => Object.keys(frontier)).filter((name) => !isPaged || status.members.some(({ id }) => id === name));
-  const names = new Set([...peers.keys(), ...pairs.flatMap(({ from, to }) => [from, to]), ...writers]).difference(edgeNames(status).add(status.cluster));
-  const isSealed = (name) => status.members?.some(({ id, sealed }) => id === name && sealed);
-  const distant = (name) => judged({ name, kind: 'site', state: isSealed(name) ? 'sealed' : 'no_direct_link', detail: homesOf(status, name) },
+  const names = new Set([...peers.keys(), ...pairs.flatMap(({ from, to }) => [from, to]), ...writers, ...sealed])
+    .difference(edgeNames(status).add(status.cluster));
+  const distant = (name) => judged({ name, kind: 'site', state: sealed.includes(name) ? 'sealed' : 'no_direct_link', detail: homesOf(status, name) },
     status, ({ origin }) => origin === name);
   const trees = isPaged ? sharedTrees(status) : status.trees;
-  const keys = trees.reduce((all, tree) => all + tree.entries, 0);
+  const keys = trees.reduce((all, tree) => all + keysIn(tree), 0);
   return {
     here: {
       name: status.cluster,
@@ -163,14 +166,14 @@ export function topology(status) {
       incoming: true,
       kind: `${source.type} source for ${source.tree}`,
       address: source.upstream,
-      detail: [tableSummary(source, status), sourceLag(source) && `lag ${sourceLag(source)}`].filter(Boolean).join(', '),
+      detail: [tableSummary(source), sourceLag(source) && `lag ${sourceLag(source)}`].filter(Boolean).join(', '),
     }, status, (subject) => subject.source === source.name && subject.tree === source.tree)),
     sinks: status.sinks.map((sink) => judged({
       ...sink,
       outgoing: true,
       kind: `${sink.type} sink for ${sink.tree}`,
       address: sink.destination,
-      detail: sink.state === 'standby' ? `${sink.owner} delivers` : lagOf(sink.lag),
+      detail: sink.state === 'standby' ? `${sink.owner} delivers` : behind(sink.lag),
     }, status, (subject) => subject.sink === sink.name && subject.tree === sink.tree)),
     pairs,
   };

@@ -1,11 +1,11 @@
 // The trace of a key on the Records page: its last write, and which sites, sinks and readers have it.
 
 import { copied } from './dialog.js';
-import { badge, el, part, table } from './dom.js';
+import { badge, el, part, prose, table } from './dom.js';
 import { command } from './orders.js';
 import { linkState } from './overview.js';
-import { askJson, ofTree } from './server.js';
-import { bytes, escaped, exactMoment, fromBase64, millisOf, moment, sentence, visible, withTimes } from './words.js';
+import { askJson, failureOf, ofTree } from './server.js';
+import { bytes, escaped, exactMoment, fromBase64, millisOf, moment, visible } from './words.js';
 
 const NONE = '\u2014';
 
@@ -47,7 +47,7 @@ async function refresh(asked, redraw) {
     const trace = await askJson(`${ofTree(asked.tree, 'trace')}?${query}`);
     Object.assign(asked, { trace, message: `As of ${moment(Date.now())}` });
   } catch (error) {
-    Object.assign(asked, { trace: undefined, message: sentence(error.status ? error.message : 'The node is not responding') });
+    Object.assign(asked, { trace: undefined, message: failureOf(error) });
   }
   redraw();
 }
@@ -56,7 +56,7 @@ export function tracePart(redraw) {
   if (!shown) return undefined;
   const { tree, key, base64, trace, message } = shown;
   return part('trace', ['Trace of ', el('span', { class: 'key' }, key === undefined ? escaped(fromBase64(base64)) : visible(key))],
-    el('p', { id: 'trace', tabindex: '-1', role: 'status', class: 'outcome' }, message),
+    el('p', { id: 'trace', tabindex: '-1', role: 'status', class: 'outcome' }, prose(message)),
     trace && [lastWrite(trace), siteTable(trace), deliveryTable(trace), waitingTable(trace)],
     el('div', { class: 'buttons' },
       el('button', { type: 'button', onclick: () => refresh(shown, redraw) }, 'Refresh'),
@@ -94,7 +94,7 @@ function deliveryTable({ sinks, readers, consumers = [] }) {
   const rows = all.map(({ kind, name, state, reason, owner }) => [
     `${kind} ${name}`,
     stateBadge(DELIVERY_STATES, state),
-    visible([owner && `${owner} delivers, and this site is a standby`, reason].filter(Boolean).join('; ')) || NONE,
+    prose([owner && `${owner} delivers, and this site is a standby`, reason].filter(Boolean).join('; ') || NONE),
   ]);
   return rows.length > 0 && table(consumers.length ? 'Sinks, named readers and consumers' : 'Sinks and named readers on this site', ['Name', 'State', 'Details'], rows, rows.map(([name]) => name));
 }
@@ -104,7 +104,7 @@ function waitingTable({ waiting, waiting_complete: isComplete }) {
     el('span', { title: `Version ${version}` }, `${exactMoment(millisOf(version))} on ${version.split('@')[1]}`),
     op.replace('_', ' '),
     moment(since),
-    [dot && [el('a', { href: '#/delivery' }, `Dead letter ${dot}`), ': '], visible(withTimes(reason))],
+    [dot && [el('a', { href: '#/delivery' }, `Dead letter ${dot}`), ': '], prose(reason)],
   ]);
   return [rows.length > 0 && table('Newer writes that have arrived but are not applied', ['Written', 'Operation', 'Waiting since', 'Reason'], rows),
     !isComplete && el('p', null, 'More writes of this key may be waiting.')];

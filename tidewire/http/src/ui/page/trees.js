@@ -1,13 +1,14 @@
 // The Trees page: the size and write rate of each tree, and comparison with a peer's copy.
 
-import { edgeNames, fallOffTime, holders, unlistedEdges } from './status.js';
+import { edgeNames, fallOffTime, holders, keysIn, unlistedEdges, versionOf } from './status.js';
 import { chart } from './chart.js';
 import { copied } from './dialog.js';
-import { badge, el, part, table } from './dom.js';
+import { badge, el, part, prose, table } from './dom.js';
 import { treeQuery, unlistedTrees } from './edges.js';
 import { command } from './orders.js';
-import { askJson, ofTree } from './server.js';
-import { bytes, count, exactMoment, many, millisOf, moment, span, visible, withTimes } from './words.js';
+import { askJson, failureOf, ofTree } from './server.js';
+import { isDown, wordOf } from './topology.js';
+import { bytes, count, exactMoment, many, millisOf, moment, span, visible } from './words.js';
 
 export const title = 'Trees';
 export const showsHistory = true;
@@ -27,6 +28,12 @@ export const largest = (trees, number) => (trees.length <= number ? trees
 const conflictLink = ({ name }, text) =>
   el('a', { href: `#/records/${encodeURIComponent(name)}?conflicts=1`, title: `Show the writes that lost a conflict in ${name}` }, text);
 
+/** The number of keys in a tree. A problem that keeps the tree from being ready follows, because the number may then be too low. */
+function keyCount({ problems = [] }, tree) {
+  const problem = problems.find(({ blocks_readiness: blocks, subject }) => blocks && subject.tree === tree.name && !subject.sink);
+  return [count(keysIn(tree)), problem && [' ', badge('warn', wordOf(problem.kind))]];
+}
+
 export function treeTable(status, history, rates, trees = status.trees) {
   if (!trees.length) return !unlistedEdges(status) && el('p', null, 'There are no trees yet. Add a [[trees]] section to the configuration file.');
   const rows = trees.map((tree) => {
@@ -35,7 +42,7 @@ export function treeTable(status, history, rates, trees = status.trees) {
     const [soonest] = tree.log.falls_off ?? [];
     return [
       el('a', { href: `#/trees/${encodeURIComponent(tree.name)}` }, tree.name),
-      count(tree.entries),
+      keyCount(status, tree),
       rates.has(tree.name) ? `${count(rates.get(tree.name))}/s` : '\u2026',
       conflictLink(tree, line ? count(sum(line.conflicts)) : history?.left_out ? 'not recorded' : '\u2026'),
       bytes(tree.log.physical_bytes),
@@ -43,7 +50,7 @@ export function treeTable(status, history, rates, trees = status.trees) {
         soonest && el('p', { class: 'why' }, `${soonest.consumer} falls off the log ${fallOffTime(tree.log, soonest)}`)],
     ];
   });
-  return table('Size and activity of each tree. The number of keys includes the items of streams.', ['Tree', 'Keys', 'Write rate', 'Conflicts (last hour)', 'Log size', 'Log retained by'], rows, trees.map((tree) => tree.name));
+  return table('Size and activity of each tree', ['Tree', 'Keys', 'Write rate', 'Conflicts (last hour)', 'Log size', 'Log retained by'], rows, trees.map((tree) => tree.name));
 }
 
 export function draw({ status, history, rates, redraw, args, isCurrent }) {
@@ -70,7 +77,7 @@ function details(status, history, tree, redraw) {
   const dead = tombstones + expired + ranges;
   const home = status.homes?.find((entry) => entry.tree === tree.name);
   return part(`tree-${tree.name}`, tree.name,
-    el('p', null, el('a', { href: `#/records/${encodeURIComponent(tree.name)}`, 'aria-label': `Browse records in ${tree.name}` }, 'Browse records'), ` (${many(tree.entries, 'key')}), `,
+    el('p', null, el('a', { href: `#/records/${encodeURIComponent(tree.name)}`, 'aria-label': `Browse records in ${tree.name}` }, 'Browse records'), ` (${many(keysIn(tree), 'key')}), `,
       conflictLink(tree, 'show conflicts'), ', ',
       el('a', { href: `#/disk/${encodeURIComponent(tree.name)}`, 'aria-label': `Show log of ${tree.name}` }, 'show log')),
     charts ? el('div', { class: 'charts' }, charts) : history && el('p', { class: 'quiet' }, 'This tree has no charts. The node keeps history only for the trees with the largest logs.'),
@@ -83,7 +90,7 @@ function details(status, history, tree, redraw) {
       tree.features?.length ? fact('Features that peers must support', tree.features.join(', ')) : null,
       tree.stuck_batch ? fact('A batch across trees is stuck', tree.stuck_batch) : null,
       tree.partially_seeded ? fact('Partially seeded', `May show parts of batches from ${Object.keys(tree.partially_seeded).join(', ')} before the other trees do`) : null,
-      fact('Deleted and expired keys in memory', dead ? `${count(dead)}${why ? `, retained by ${withTimes(why)}` : ''}` : '0'),
+      fact('Deleted and expired keys in memory', dead ? `${count(dead)}${why ? `, retained by ${why}` : ''}` : '0'),
       tree.log.collector_off ? fact('Automatic log collection', 'off') : null,
       fact('Latest snapshot', tree.snapshot ? `${bytes(tree.snapshot.bytes)}, ${moment(Date.now() - tree.snapshot.age_seconds * 1000)}` : 'none yet')),
     valueFiles(status, tree),
@@ -141,7 +148,7 @@ function stability(status, tree) {
   return table('Stable writes, which every site has on disk', ['Writes of', 'Stable', 'Held back by'], rows, origins.map(([origin]) => origin));
 }
 
-const fact = (name, value) => el('div', null, el('dt', null, name), el('dd', null, String(value)));
+const fact = (name, value) => el('div', null, el('dt', null, name), el('dd', null, prose(String(value))));
 
 const repairHint = (tree, peer) => [el('p', null, `To see what a repair from ${peer} would do, run:`),
   copied(command(['verify', tree, '--peer', peer, '--repair', '--dry-run']))];
@@ -153,32 +160,39 @@ function scheduledComparisons({ name, comparisons: scheduled = [] }) {
     if (typeof age !== 'number') return 'none yet';
     return el('span', null, keys ? badge('warn', many(keys, 'differing key')) : badge('good', 'Identical'), ` ${span(age)} ago`);
   };
-  const rows = comparisons.map((last) => [last.peer, span(last.every_seconds), result(last), last.error ?? '\u2014']);
+  const rows = comparisons.map((last) => [last.peer, span(last.every_seconds), result(last), prose(last.error ?? '\u2014')]);
   return el('div', null,
     table('Scheduled comparisons', ['Peer', 'Every', 'Last result', 'Last error'], rows, comparisons.map(({ peer }) => peer)),
     comparisons.filter((last) => last.differences).flatMap(({ peer }) => repairHint(name, peer)));
 }
 
 function comparison(status, tree, redraw) {
-  const peers = [...new Set(status.peers.filter((link) => link.tree === tree.name).map((link) => link.id))];
+  const [links, edges] = [status.peers.filter((link) => link.tree === tree.name), edgeNames(status)];
+  // A comparison runs over an outgoing link. A shared tree has too many edge sites, of which the status lists mostly absent ones.
+  const canCompare = ({ id, direction, mailbox }) => direction === 'send' && !mailbox && (!edges.has(id) || id === tree.name);
+  const peers = links.filter(canCompare).map(({ id }) => id);
   if (!peers.length) return undefined;
   const known = compared.get(tree.name);
   const compare = async (peer) => {
     compared.set(tree.name, { peer, said: `Comparing with ${peer}\u2026` });
     redraw();
     try {
-      compared.set(tree.name, { peer, found: await askJson(`${ofTree(tree.name, 'verify')}?${new URLSearchParams({ peer })}`, { method: 'POST' }) });
+      const found = await askJson(`${ofTree(tree.name, 'verify')}?${new URLSearchParams({ peer })}`, { method: 'POST' });
+      compared.set(tree.name, { peer, found, at: Date.now(), version: versionOf(status, tree) });
     } catch (error) {
-      compared.set(tree.name, { peer, said: `Could not compare with ${peer}: ${error.message}` });
+      compared.set(tree.name, { peer, said: `Could not compare with ${peer} at ${moment(Date.now())}: ${failureOf(error)}` });
     }
     redraw();
   };
+  const toPeer = links.filter(({ id }) => id === known?.peer);
+  const isCurrent = known?.version === versionOf(status, tree) && toPeer.length > 0 && !toPeer.some((link) => isDown(link));
   return el('details', { class: 'compare' },
     el('summary', null, 'Compare with another site'),
     el('div', { class: 'buttons' }, peers.map((peer) => el('button', { type: 'button', onclick: () => compare(peer) }, `Compare with ${peer}`))),
-    known && el('div', { role: 'status' }, known.said ?? [differences(known), digests(status.cluster, known)]),
+    known && el('div', { role: 'status' }, known.said ? prose(known.said) : [
+      el('p', { class: 'quiet' }, `As of ${moment(known.at)}.`, !isCurrent && ' The copies may have changed since then.'),
+      differences(known, isCurrent), digests(status.cluster, known)]),
     known?.found?.differences.length > 0 && el('div', null, repairHint(tree.name, known.peer)),
-    unlistedEdges(status) > 0 && !edgeNames(status).has(tree.name) && el('p', null, 'For an edge site without a button, put its name in this command:'),
     copied(command(['verify', tree.name, '--peer', known?.peer ?? peers[0]])));
 }
 
@@ -187,11 +201,11 @@ function digests(site, { peer, found: { digests: { here, there } } }) {
     [[site, el('code', null, here)], [peer, el('code', null, there)]]);
 }
 
-function differences({ peer, found: { keys, differences: all, left_out: leftOut, on_their_way: inFlight = [], prefixes } }) {
+function differences({ peer, found: { keys, differences: all, left_out: leftOut, on_their_way: inFlight = [], prefixes } }, isCurrent) {
   const more = leftOut + inFlight.length;
   const scope = prefixes ? ` in the keys that both sites store (${prefixes.map((prefix) => visible(prefix)).join(', ')})` : '';
   if (!all.length && more > 0) return el('p', null, badge('warn', 'Incomplete'), ` About ${many(more, 'key')} could not be compared with ${peer}. No differences were found in the rest.`);
-  if (!all.length) return el('p', null, badge('good', 'Identical'), ` ${peer} has the same data${scope} (${many(keys, 'key')} compared).`);
+  if (!all.length) return el('p', null, isCurrent ? badge('good', 'Identical') : badge('quiet', 'Was identical'), ` ${peer} had the same data${scope} (${many(keys, 'key')} compared).`);
   const side = (write) => (write ? `${exactMoment(millisOf(write.version))} from ${write.version.split('@')[1]}${write.has_value ? '' : ', deleted'}` : 'never written');
   const rows = all.map((key) => [visible(key.description ?? key.key ?? `base64:${key.key_base64}`), String(key.reason ?? '').replaceAll('_', ' '), side(key.here), side(key.there)]);
   return [table(`Differences from ${peer}: ${more > 0 ? 'at least ' : ''}${many(all.length, 'key')}`, ['Key', 'Reason', 'Last write on this site', `Last write on ${peer}`], rows),
