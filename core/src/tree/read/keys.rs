@@ -96,9 +96,9 @@ impl KeyReader<'_> {
     }
 
     fn held_rows(self, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<HeldRow> {
-        let now = self.clock.shown_millis();
-        self.applied.prepare_scan(prefix, after, (limit, usize::MAX), now);
-        self.applied.read().scan_visible(prefix, after, (limit, usize::MAX), now).0
+        self.applied.prepare_scan(prefix, after, (limit, usize::MAX), || self.clock.shown_millis());
+        let state = self.applied.read();
+        state.scan_visible(prefix, after, (limit, usize::MAX), self.clock.shown_millis()).0
     }
 }
 
@@ -283,9 +283,10 @@ impl Tree {
         (limit, bytes): (usize, usize),
     ) -> HeldPage {
         let (limit, bytes) = (limit.max(1), bytes.max(1));
-        let now = self.0.clock.shown_millis();
-        self.0.applied.prepare_scan(prefix, after, (limit.saturating_add(1), bytes), now);
-        let state = self.0.applied.read();
+        self.0
+            .applied
+            .prepare_scan(prefix, after, (limit.saturating_add(1), bytes), || self.0.clock.shown_millis());
+        let (state, now) = (self.0.applied.read(), self.0.clock.shown_millis());
         // One row beyond the limit tells whether there are more.
         let (mut rows, mut more) = state.scan_visible(prefix, after, (limit.saturating_add(1), bytes), now);
         more |= rows.len() > limit;

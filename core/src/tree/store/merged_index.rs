@@ -225,7 +225,7 @@ impl MergedIndex {
         self.keys.len()
     }
 
-    /// Returns the number of keys that have hidden entries, but nothing that is visible at `now`.
+    /// Returns an upper bound for the number of keys that have hidden entries, but nothing that is visible at `now`.
     pub(super) fn dead_keys(&self, now: u64) -> u64 {
         ((self.keys.len() - self.vacant.len()) as u64).saturating_sub(self.actual.at(now))
     }

@@ -235,11 +235,18 @@ impl AppliedState {
     }
 
     /// Does the slow parts of a scan in steps, between which writes can be applied.
-    pub(crate) fn prepare_scan(&self, prefix: &[u8], after: Option<&[u8]>, limits: (usize, usize), now: u64) {
+    pub(crate) fn prepare_scan(
+        &self,
+        prefix: &[u8],
+        after: Option<&[u8]>,
+        limits: (usize, usize),
+        now: impl Fn() -> u64,
+    ) {
         self.settle();
-        let mut page = PageSurvey::new(prefix, after, limits, now);
+        let mut page = PageSurvey::new(prefix, after, limits);
         for _ in 0..SURVEY_STEPS {
-            if !self.read().survey_some(&mut page) {
+            // With an earlier time, it could not jump over the expired keys that another scan has found meanwhile.
+            if !self.read().survey_some(&mut page, now()) {
                 return;
             }
         }

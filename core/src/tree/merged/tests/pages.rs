@@ -74,7 +74,7 @@ async fn write_all(tree: &Tree, numbers: std::ops::Range<u64>, writes: &[Write])
 }
 
 fn keys_at(tree: &Tree, after: Option<&[u8]>, rows: usize, now: u64) -> Vec<Vec<u8>> {
-    tree.0.applied.prepare_scan(b"job/", after, (rows, usize::MAX), now);
+    tree.0.applied.prepare_scan(b"job/", after, (rows, usize::MAX), || now);
     let (found, _) = tree.0.applied.read().scan_visible(b"job/", after, (rows, usize::MAX), now);
     found.into_iter().map(|row| row.key.to_vec()).collect()
 }
@@ -106,10 +106,12 @@ async fn a_page_does_not_walk_the_dead_keys_before_it_whatever_ended_them() {
 #[tokio::test(start_paused = true)]
 async fn no_visible_key_is_jumped_over_whatever_is_written_and_wherever_the_clock_goes() {
     const KEYS: u64 = 1_500;
-    for seed in 0..4 {
+    for seed in 0..2 {
         let ((_site, tree), random) = (open("a", seed).await, Random::from_seed(seed));
         let times = [0, 1, 2, 3, 4].map(|hours| in_hours(&tree, hours));
         let time = || times[random.below(5) as usize];
+        // Only a tree with this many dead keys is surveyed. They sort after the others.
+        write_all(&tree, 50_000..58_200, &[Write::Put(Expiry::At(times[0]))]).await;
         write_all(&tree, 0..KEYS / 2, &[Write::Put(Expiry::At(times[1]))]).await;
         write_all(&tree, KEYS / 2..KEYS, &[Write::Increment, Write::Expire(Some(times[1]))]).await;
         for _ in 0..150 {

@@ -81,7 +81,7 @@ impl DeadRanges {
 pub(in crate::tree::store) struct DeadKeys {
     /// By the keys of the entries.
     pub(super) plain: DeadRanges,
-    /// By the keys that users know merged values by.
+    /// By the visible keys of merged values.
     pub(super) merged: DeadRanges,
 }
 

@@ -103,18 +103,12 @@ impl RestOfPage<'_> {
 pub(crate) struct PageSurvey<'a> {
     plain: Option<RestOfPage<'a>>,
     merged: RestOfPage<'a>,
-    now: u64,
 }
 
 impl<'a> PageSurvey<'a> {
-    pub(crate) fn new(
-        prefix: &'a [u8],
-        after: Option<&[u8]>,
-        (rows, bytes): (usize, usize),
-        now: u64,
-    ) -> Self {
+    pub(crate) fn new(prefix: &'a [u8], after: Option<&[u8]>, (rows, bytes): (usize, usize)) -> Self {
         let page = RestOfPage { prefix, after: after.map(<[u8]>::to_vec), rows, bytes };
-        Self { plain: Some(page.clone()), merged: page, now }
+        Self { plain: Some(page.clone()), merged: page }
     }
 }
 
@@ -160,8 +154,7 @@ impl State {
 
     /// Finds some of the stretches of dead keys in a page, so that its scan need not walk them under one lock. Returns
     /// whether there may be more.
-    pub(crate) fn survey_some(&self, survey: &mut PageSurvey<'_>) -> bool {
-        let now = survey.now;
+    pub(crate) fn survey_some(&self, survey: &mut PageSurvey<'_>, now: u64) -> bool {
         let tombstones = (self.entries.len() as u64).saturating_sub(self.totals.live());
         let dead_merged = self.merged.as_ref().map_or(0, |index| index.dead_keys(now));
         if let Some(page) = &mut survey.plain

@@ -20,8 +20,8 @@ fn write(state: &mut State, number: u64, is_live: bool) {
 /// Returns the keys of a page and the number of steps of its survey.
 fn page(state: &State, after: Option<&[u8]>, rows: usize, now: u64) -> (Vec<Vec<u8>>, usize) {
     let (limits, mut steps) = ((rows, usize::MAX), 0);
-    let mut survey = PageSurvey::new(b"job/", after, limits, now);
-    while state.survey_some(&mut survey) {
+    let mut survey = PageSurvey::new(b"job/", after, limits);
+    while state.survey_some(&mut survey, now) {
         steps += 1;
         assert!(steps < 100);
     }
