@@ -110,7 +110,7 @@ pub async fn connect(addresses: Vec<SocketAddr>) -> io::Result<TcpStream> {
     }
 }
 
-/// Looks up a host and connects to it within `limit`, for a client that blocks. The lookup has its own time limit.
+/// Looks up a host and connects to it within `limit`, for a blocking client. The lookup has its own time limit.
 ///
 /// # Errors
 /// Fails like [`look_up`] and [`connect`].
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_client_that_blocks_gets_a_socket_that_blocks() {
+    async fn a_blocking_client_gets_a_blocking_socket() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let mut stream =
             connect_blocking("localhost", listener.local_addr().unwrap().port(), PATIENCE).unwrap();

@@ -17,6 +17,8 @@ use crate::config::source::KafkaSourceConfig;
 /// librdkafka would fetch as much as its queue holds.
 const FETCH_SIZE: &str = "fetch.max.bytes";
 pub(super) const FETCH_BYTES: u64 = 1 << 20;
+/// The property for the largest response. librdkafka refuses a larger fetch.
+const RESPONSE_SIZE: &str = "receive.message.max.bytes";
 /// The two names of the property for the most bytes of one partition.
 const PARTITION_FETCH_SIZE: [&str; 2] = ["max.partition.fetch.bytes", "fetch.message.max.bytes"];
 /// A source begins with this part of `queue_bytes`, if that is more.
@@ -26,9 +28,9 @@ const FETCHES_IN_QUEUE: u64 = 32;
 const MAX_FACTOR: u64 = 4;
 /// The approximate memory overhead of a queued message in the client: its record and five headers.
 pub(super) const MESSAGE_OVERHEAD: u64 = 512;
-/// A broker that answers sooner than this keeps a source busy with small fetches.
+/// Below this round-trip time, small fetches are fast enough.
 const DISTANT: Duration = Duration::from_millis(5);
-/// Another size needs a new client, which takes about ten round trips. That pays off for a backlog of this many fetches.
+/// Changing the size needs a new client, which takes about ten round trips. That pays off for a backlog of this many fetches.
 const LONG_BACKLOG: u64 = 32;
 
 /// Sets the size of a fetch, unless the operator has. A larger batch still arrives, in a response of its own.
@@ -78,6 +80,7 @@ struct FetchStatistics {
 
 #[derive(Debug, Deserialize)]
 struct BrokerStatistics {
+    rxbytes: u64,
     rtt: RoundTripMicros,
 }
 
@@ -92,14 +95,14 @@ pub(crate) struct FetchSample {
     wire_bytes: u64,
     memory_bytes: u64,
     messages: u64,
-    /// The quickest response of the most distant broker.
+    /// The quickest response of the broker that has sent most.
     round_trip: Duration,
 }
 
 impl FetchSample {
     /// Returns the size that a source should change to, if any. `unread` is the number of messages in its backlog.
     ///
-    /// It grows to the largest size of which one unpacked fetch fits into `queue_bytes`. It shrinks at twice that, so that
+    /// It grows to the largest size at which one decompressed fetch fits into `queue_bytes`. It shrinks at twice that, so that
     /// messages near the bound do not make it alternate.
     pub(crate) fn better_factor(
         &self,
@@ -107,7 +110,7 @@ impl FetchSample {
         current: FetchFactor,
         unread: u64,
     ) -> Option<FetchFactor> {
-        if config.librdkafka.contains_key(FETCH_SIZE) {
+        if [FETCH_SIZE, RESPONSE_SIZE].iter().any(|name| config.librdkafka.contains_key(*name)) {
             return None;
         }
         let growth = self.memory_bytes.div_ceil(self.wire_bytes).max(1);
@@ -139,7 +142,9 @@ impl FetchMeter {
         // In less than a fetch, metadata and empty responses would hide the compression.
         if wire_bytes >= FETCH_BYTES && messages > 0 {
             let contents = totals.rxmsg_bytes.saturating_sub(self.sampled.rxmsg_bytes);
-            let micros = totals.brokers.values().map(|broker| broker.rtt.min).max().unwrap_or(0);
+            // A broker without new messages holds each fetch back, and would seem distant.
+            let busiest = totals.brokers.values().max_by_key(|broker| broker.rxbytes);
+            let micros = busiest.map_or(0, |broker| broker.rtt.min);
             let (memory_bytes, round_trip) =
                 (contents + messages * MESSAGE_OVERHEAD, Duration::from_micros(micros));
             self.sample = Some(FetchSample { wire_bytes, memory_bytes, messages, round_trip });
@@ -162,13 +167,16 @@ mod tests {
         KafkaSourceConfig::new("localhost:9092", "orders")
     }
 
-    /// Returns the sample of 10 MB that held messages of `bytes`, compressed to a `ratio`th.
+    /// Returns the sample of 10 MB that held messages of `bytes`, compressed by a factor of `ratio`.
     fn sample(bytes: u64, ratio: u64, round_trip_ms: u64) -> FetchSample {
         let statistics = serde_json::json!({
             "rx_bytes": 10_000_000,
             "rxmsgs": 10_000_000 * ratio / bytes,
             "rxmsg_bytes": 10_000_000 * ratio,
-            "brokers": {"unused": {"rtt": {"min": 0}}, "leader": {"rtt": {"min": round_trip_ms * 1_000}}},
+            "brokers": {
+                "idle": {"rxbytes": 900, "rtt": {"min": 500_000}},
+                "busy": {"rxbytes": 10_000_000, "rtt": {"min": round_trip_ms * 1_000}},
+            },
         });
         let mut meter = FetchMeter::default();
         meter.read_statistics(statistics.to_string().as_bytes());
@@ -203,9 +211,11 @@ mod tests {
 
     #[test]
     fn a_size_that_the_operator_has_set_never_changes() {
-        let mut config = config();
-        config.librdkafka.insert(FETCH_SIZE.into(), "2000000".into());
-        assert_eq!(sample(256, 1, 40).better_factor(&config, FetchFactor::default(), 10_000_000), None);
+        for name in [FETCH_SIZE, RESPONSE_SIZE] {
+            let mut config = config();
+            config.librdkafka.insert(name.into(), "2000000".into());
+            assert_eq!(sample(256, 1, 40).better_factor(&config, FetchFactor::default(), 10_000_000), None);
+        }
     }
 
     #[test]

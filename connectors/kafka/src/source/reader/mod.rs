@@ -170,7 +170,7 @@ impl PartitionReader {
         Ok(())
     }
 
-    /// Returns whether the next run has to fetch another amount at once.
+    /// Returns whether the next run needs a different fetch size.
     fn choose_fetch_size(&self) -> bool {
         let Some(sample) = self.connection.consumer.take_fetch_sample() else { return false };
         let (RunState { config, topic, .. }, ends) = (&*self.run, self.run.lag.ends());

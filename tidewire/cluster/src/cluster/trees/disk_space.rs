@@ -222,7 +222,7 @@ impl LogRetention {
             // A pass that lacked room for a snapshot may have made that room.
             let has_trimmed = log.tree.bounds().first > first;
             if !has_trimmed {
-                // If another program has taken the last space during this pass, the next one gets the file first.
+                // If another program has taken the last space during this pass, the file stays for the next one.
                 needs_reserve |= was_lent && collected.is_err();
                 outcome = outcome.and(collected.map(drop));
             }
