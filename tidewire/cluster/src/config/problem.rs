@@ -1,5 +1,6 @@
 //! [`ConfigError`]: the errors of a configuration, one [`Problem`] for each broken rule.
 
+use std::borrow::Cow;
 use std::fmt;
 
 /// One error in a configuration.
@@ -26,10 +27,21 @@ impl fmt::Display for Problem {
             write!(f, "line {line}: ")?;
         }
         if !self.key.is_empty() {
-            write!(f, "{}: ", self.key)?;
+            write!(f, "{}: ", without_middle(&self.key))?;
         }
-        f.write_str(&self.message)
+        f.write_str(&without_middle(&self.message))
     }
+}
+
+/// Shortens a text that quotes a huge value. Its beginning says what is wrong, and its end has the rule.
+fn without_middle(text: &str) -> Cow<'_, str> {
+    const KEPT_BYTES: usize = 1_000;
+    if text.len() <= 4 * KEPT_BYTES {
+        return text.into();
+    }
+    let (start, end) =
+        (text.floor_char_boundary(KEPT_BYTES), text.ceil_char_boundary(text.len() - KEPT_BYTES));
+    format!("{}...{}", &text[..start], &text[end..]).into()
 }
 
 /// The error for an invalid configuration. It contains at least one [`Problem`] and displays one line for each.
@@ -85,3 +97,15 @@ impl fmt::Display for ConfigError {
 }
 
 impl std::error::Error for ConfigError {}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_problem_does_not_repeat_a_huge_value() {
+        let message = format!("{:?} is too long: a name has at most 63 characters", "é".repeat(1 << 20));
+        let text = Problem { line: None, key: "k".repeat(1 << 20), message }.to_string();
+        assert!(text.len() < 5_000 && text.ends_with("at most 63 characters"), "{} bytes", text.len());
+    }
+}
