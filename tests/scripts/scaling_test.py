@@ -36,7 +36,7 @@ class ScalingTest(unittest.TestCase):
             f"{method.upper()} {path}"
             for path, methods in paths.items()
             for method in methods.keys() - {"parameters"}
-            # The second prefix is another name for the streams of one tree.
+            # Admin requests are measured through their commands, and /v1/stream is another name for the streams of one tree.
             if not path.startswith(("/v1/admin/", "/v1/stream"))
             and not any(re.fullmatch(f"{method.upper()} {re.sub('{.*?}', '.+', path)}", text) for text in known)
         ]
