@@ -35,7 +35,7 @@ impl Http {
         Self { client, base: format!("http://{address}") }
     }
 
-    /// One request; an answer other than 200 is an error.
+    /// One request; an answer that is no success is an error.
     pub async fn ask(
         &self,
         method: Method,
@@ -51,7 +51,7 @@ impl Http {
         let answer = tokio::time::timeout(PATIENCE, self.client.request(request)).await??;
         let (parts, body) = answer.into_parts();
         let body = tokio::time::timeout(PATIENCE, body.collect()).await??.to_bytes();
-        if parts.status != 200 {
+        if !parts.status.is_success() {
             return Err(format!("{path}: {}: {}", parts.status, String::from_utf8_lossy(&body)).into());
         }
         Ok((parts.headers, body))

@@ -18,7 +18,10 @@ use crate::workload::Workload;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Kind {
     Tidewire,
+    /// JetStream with a sync for each message
     Jetstream,
+    /// JetStream with its default, a sync every two minutes
+    JetstreamDefault,
     Postgres,
     Mirrormaker,
 }
@@ -38,7 +41,8 @@ impl Kind {
     pub fn name(self) -> &'static str {
         match self {
             Self::Tidewire => "Tidewire",
-            Self::Jetstream => "JetStream",
+            Self::Jetstream => "JetStream synced",
+            Self::JetstreamDefault => "JetStream default",
             Self::Postgres => "PostgreSQL",
             Self::Mirrormaker => "MirrorMaker 2",
         }
@@ -51,7 +55,7 @@ impl Kind {
                 "{} is not there: cargo build --profile dist at the root of the repository, or --tidewire PATH",
                 kit.tidewire.display()
             )),
-            Self::Jetstream if kit.nats_server().is_none() => Some(
+            Self::Jetstream | Self::JetstreamDefault if kit.nats_server().is_none() => Some(
                 "nats-server is not there: go install github.com/nats-io/nats-server/v2@latest, or --nats-server PATH".to_owned(),
             ),
             Self::Postgres if postgres::programs().is_none() => {
@@ -77,7 +81,10 @@ impl Kind {
         let needed = |program: Option<PathBuf>| program.ok_or("a program is gone");
         Ok(match self {
             Self::Tidewire => Box::new(Tidewire::start(&kit.tidewire, &dir, workload).await?),
-            Self::Jetstream => Box::new(Jetstream::start(&needed(kit.nats_server())?, &dir, workload).await?),
+            Self::Jetstream | Self::JetstreamDefault => {
+                let is_synced = self == Self::Jetstream;
+                Box::new(Jetstream::start(&needed(kit.nats_server())?, &dir, workload, is_synced).await?)
+            }
             Self::Postgres => {
                 Box::new(Postgres::start(&needed(postgres::programs())?, &dir, workload).await?)
             }
@@ -96,7 +103,7 @@ impl Kind {
 }
 
 impl Kit {
-    fn nats_server(&self) -> Option<PathBuf> {
+    pub fn nats_server(&self) -> Option<PathBuf> {
         match &self.nats_server {
             Some(path) => path.exists().then(|| path.clone()),
             None => on_path("nats-server"),

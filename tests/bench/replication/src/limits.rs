@@ -1,12 +1,12 @@
 //! What this machine can do at most: syncs of its disk, and what one tree of Tidewire applies without any wire.
 
-use tidewire_core::tree::Batch;
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::Write;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::time::{Duration, Instant};
+use tidewire_core::tree::Batch;
 
 use serde::Serialize;
 use tidewire_core::feed::{Cursor, FeedSource};
@@ -94,7 +94,8 @@ async fn applying(kit: &Kit, workload: &Workload, entries: u64, rounds: usize) -
     for first in (0..entries).step_by(BATCH as usize) {
         let until = entries.min(first + BATCH);
         let value = |entry| workload.value(entry).to_owned().into();
-        let sets = (first..until).map(|entry| Operation::Set(key(entry).into(), value(entry))).collect();
+        let sets: Vec<_> =
+            (first..until).map(|entry| Operation::Set(key(entry).into(), value(entry))).collect();
         source.commit_strictly(Batch::from_iter(sets)).await?;
     }
     let pages = pages(&source).await?;

@@ -1,5 +1,6 @@
 //! Tidewire's replication beside that of others, on this machine. See ../../README.md.
 
+mod consumers;
 mod failure;
 #[path = "../../../../tidewire/cluster/src/local/quartiles.rs"]
 mod figures;
@@ -95,6 +96,8 @@ struct Args {
 
 #[derive(Debug, Subcommand)]
 enum Step {
+    /// Measures one worker of a consumer on one server, for Tidewire and JetStream
+    Consumers,
     /// Measures clusters that run already, far from each other: what `scripts/netns` starts
     #[command(hide = true)]
     Wan(WanArgs),
@@ -126,7 +129,7 @@ async fn main() -> Outcome<()> {
         done = async {
             match &args.command {
                 Some(Step::Wan(wan)) => wan::run(wan).await,
-                None => run(&args).await,
+                Some(Step::Consumers) | None => run(&args).await,
             }
         } => done,
     }
@@ -163,6 +166,9 @@ async fn run(args: &Args) -> Outcome<()> {
         markdown += &format!("\n{line}\n");
     }
     print!("{markdown}");
+    if matches!(args.command, Some(Step::Consumers)) {
+        return consumers::compare(&kit, &kinds, args.pairs).await;
+    }
     for bytes in &args.values {
         let section: Section = args.plan().run(&kit, &kinds, *bytes).await?;
         let text = section.markdown();

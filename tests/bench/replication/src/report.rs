@@ -112,7 +112,7 @@ impl Side {
 
 /// How many times another's backlog rate Tidewire's is to be.
 fn at_least(kind: Kind) -> f64 {
-    if kind == Kind::Mirrormaker { 1.0 } else { 5.0 }
+    if matches!(kind, Kind::Mirrormaker | Kind::JetstreamDefault) { 1.0 } else { 5.0 }
 }
 
 impl Section {
@@ -203,7 +203,7 @@ impl Section {
     }
 }
 
-fn number(value: f64) -> String {
+pub fn number(value: f64) -> String {
     match value {
         value if value >= 10_000.0 => format!("{:.0} k", value / 1_000.0),
         value => format!("{value:.0}"),

@@ -1,5 +1,5 @@
 //! NATS JetStream: two servers, the second a leaf of the first, each with a domain of its own; a stream that the second one
-//! mirrors. Files, `sync_interval: always`.
+//! mirrors. Both store files, with `sync_interval: always` or with its default.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -22,15 +22,16 @@ use crate::sights::Sights;
 use crate::system::{Source, System, Watch};
 use crate::workload::Workload;
 
-const STREAM: &str = "entries";
+pub const STREAM: &str = "entries";
 /// Messages on their way at once while the backlog is loaded.
-const WINDOW: u64 = 2_000;
+pub const WINDOW: u64 = 2_000;
 
 /// The two servers.
 pub struct Jetstream {
     program: PathBuf,
     dir: PathBuf,
     workload: Workload,
+    is_synced: bool,
     /// Clients of the source and of its leaves, and the target's clients.
     ports: [u16; 3],
     source: Option<Service>,
@@ -40,17 +41,31 @@ pub struct Jetstream {
 
 impl Jetstream {
     /// Starts the source, with a stream.
-    pub async fn start(program: &Path, dir: &Path, workload: Workload) -> Outcome<Self> {
+    pub async fn start(program: &Path, dir: &Path, workload: Workload, is_synced: bool) -> Outcome<Self> {
         let ports = ports::free::<3>();
         let dir = dir.to_owned();
         std::fs::create_dir_all(&dir)?;
         let program = program.to_owned();
-        let mut system = Self { program, dir, workload, ports, source: None, target: None, to_target: None };
+        let mut system =
+            Self { program, dir, workload, is_synced, ports, source: None, target: None, to_target: None };
         // Loading is not measured: the syncs come with the stop that follows it.
         system.source = Some(system.serve("source", false).await?);
         let context = context(ports[0]).await?;
         context.create_stream(Config { subjects: vec![format!("{STREAM}.>")], ..stream() }).await?;
         Ok(system)
+    }
+
+    /// Ends the loading of the source, after which it syncs as it is meant to.
+    pub async fn restart_source(&mut self) -> Outcome<Context> {
+        if let Some(source) = self.source.take() {
+            source.stop(Signal::TERM).await?;
+        }
+        self.source = Some(self.serve("source", self.is_synced).await?);
+        self.to_source().await
+    }
+
+    pub async fn to_source(&self) -> Outcome<Context> {
+        context(self.ports[0]).await
     }
 
     async fn serve(&self, name: &'static str, synced: bool) -> Outcome<Service> {
@@ -102,20 +117,15 @@ async fn context(port: u16) -> Outcome<Context> {
 #[async_trait]
 impl System for Jetstream {
     async fn load(&mut self, entries: u64) -> Outcome<()> {
-        let writes = Writes { context: context(self.ports[0]).await?, workload: self.workload.clone() };
+        let writes = Writes { context: self.to_source().await?, workload: self.workload.clone() };
         for first in (0..entries).step_by(WINDOW as usize) {
             writes.write(first, WINDOW.min(entries - first)).await?;
         }
-        if let Some(source) = self.source.take() {
-            source.stop(Signal::TERM).await?;
-        }
-        self.source = Some(self.serve("source", true).await?);
-        context(self.ports[0]).await?;
-        Ok(())
+        self.restart_source().await.map(drop)
     }
 
     async fn open(&mut self) -> Outcome<()> {
-        self.target = Some(self.serve("target", true).await?);
+        self.target = Some(self.serve("target", self.is_synced).await?);
         let context = context(self.ports[2]).await?;
         let external = External { api_prefix: "$JS.source.API".to_owned(), delivery_prefix: None };
         let mirror = Origin { name: STREAM.to_owned(), external: Some(external), ..Origin::default() };
@@ -155,7 +165,7 @@ impl System for Jetstream {
     }
 
     async fn source(&mut self) -> Outcome<Arc<dyn Source>> {
-        let context = context(self.ports[0]).await?;
+        let context = self.to_source().await?;
         Ok(Arc::new(Writes { context, workload: self.workload.clone() }))
     }
 

@@ -73,13 +73,24 @@ fn serve(program: &Path, dir: &Path, name: &'static str, ports: [u16; 4]) -> Out
     } else {
         "id = \"source\"\nsend = false".to_owned()
     };
+    launch(program, dir, name, [http, wire], &format!("[[peers]]\n{peer}\n"))
+}
+
+/// Starts a site with one tree, and with these sections for its `peers`.
+pub fn launch(
+    program: &Path,
+    dir: &Path,
+    name: &str,
+    [http, wire]: [u16; 2],
+    peers: &str,
+) -> Outcome<Service> {
     let directory = dir.join(name);
     std::fs::create_dir_all(&directory)?;
     let file = directory.join("tidewire.toml");
     let config = format!(
         "[cluster]\nid = \"{name}\"\ndata_dir = \"data\"\n\
          [listen]\nhttp = \"127.0.0.1:{http}\"\nreplication = \"127.0.0.1:{wire}\"\n\
-         [[trees]]\nname = \"entries\"\n[[peers]]\n{peer}\n"
+         [[trees]]\nname = \"entries\"\n{peers}"
     );
     std::fs::write(&file, config)?;
     let arguments = vec!["serve".to_owned(), "-c".to_owned(), file.display().to_string()];
