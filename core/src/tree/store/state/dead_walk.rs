@@ -36,7 +36,7 @@ impl<'r> DeadWalk<'r> {
         Self { ranges, now, budget, first, last, since: 0, walked: 0, jump: Some(Vec::new()) }
     }
 
-    /// Passes a key that is visible until `until`. `visit` is told whether it still is. Returns whether the walk
+    /// Passes a key that is visible until `until`. `visit` receives whether it still is. Returns whether the walk
     /// continues with the next key.
     fn pass(&mut self, key: &[u8], until: u64, visit: impl FnOnce(bool) -> bool) -> bool {
         if until > self.now {
