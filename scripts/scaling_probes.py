@@ -167,7 +167,8 @@ COMMANDS = [
 # These run last, when the peer is back and has caught up.
 COMMANDS_WITH_PEER = [
     Probe("verify orders --peer us", reads_all=True),
-    *pair("invite shop-{n}=localhost --edge", "invite --cancel shop-{n}"),
+    # Both read the status of every site, as `doctor` does.
+    *pair(Probe("invite shop-{n}=localhost --edge", reads_all=True), "invite --cancel shop-{n}"),
     Probe("tokens rotate admin --at us"),
     following(NEW_STREAM, "streams move new/{n} --to us --tree orders"),
     following(NEW_CONSUMER, "consumers move new-{n} --to us --tree orders"),
