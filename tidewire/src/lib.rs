@@ -69,7 +69,7 @@
 //! |---|---|---|
 //! | `grpc` | yes | Replication over gRPC |
 //! | `server` | yes | The HTTP API, the Redis port, the command line and the binary |
-//! | `jsonl`, `http`, `kafka` | yes | The JSON lines, webhook and Kafka sinks |
+//! | `jsonl`, `http`, `kafka` | yes | The JSON lines, HTTP and Kafka sinks |
 //! | `avro` | yes | Avro and JSON Schema messages for Kafka |
 //! | `lua` | yes | Lua scripts on the Redis port |
 //! | `buckets` | yes | Stores on S3, Azure Blob Storage and Google Cloud Storage |

@@ -1,5 +1,5 @@
 //! What the connectors of Tidewire share, and the connectors that need no large library: message formats, TLS, the gRPC
-//! transport, and the sinks for webhooks and JSON lines.
+//! transport, and the HTTP and JSON lines sinks.
 //!
 //! This crate is a part of `tidewire-connectors`, which re-exports it. It knows nothing of Kafka, PostgreSQL or stores.
 

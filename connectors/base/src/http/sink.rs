@@ -171,6 +171,6 @@ impl StatefulSink for HttpSink {
     }
 
     async fn keys(&mut self, _: Option<Bytes>) -> Result<Vec<(Bytes, Version)>, SinkError> {
-        Err(SinkError::new(SinkErrorKind::Config, "a webhook receiver cannot list its keys"))
+        Err(SinkError::new(SinkErrorKind::Config, "an HTTP sink cannot list its keys"))
     }
 }

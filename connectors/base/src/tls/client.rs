@@ -1,4 +1,4 @@
-//! [`TlsClient`]: the client side of HTTPS, for the webhook sink and the command line.
+//! [`TlsClient`]: the client side of HTTPS, for the HTTP sink and the command line.
 
 use std::io::{self, Read, Write};
 use std::path::Path;

@@ -7,7 +7,7 @@ use crate::health::{Ending, causes};
 /// How long a late write is reported. Nothing in the site needs a repair, so the report ends by itself.
 pub(super) const LATE_WRITE_REPORTED_FOR: Duration = Duration::from_hours(1);
 const START_OVER: &str = "on the sink's owner, run `tidewire sinks reset {sink} --to beginning --tree {tree}`, and clear \
-                          the destination first if it cannot list its keys, as a file or a webhook cannot";
+                          the destination first if it cannot list its keys, as with a file sink or an HTTP sink";
 
 causes! {
     /// The existing keys under an added prefix could not be delivered. See `docs/connect/sinks.md#delivered-changes`.
@@ -34,7 +34,7 @@ causes! {
         ends: Ending::OnAccept,
         message: "sink {sink} ({tree}) has skipped the deletes of some keys while its key_prefixes excluded them, so \
                   deleted keys may remain at its destination",
-        remedy: "run `tidewire sinks reset {sink} --tree {tree} --to beginning`; clear a file or a webhook's data first",
+        remedy: START_OVER,
     }
     /// The sink could not list its destination when it started over, so deleted keys may remain.
     UNLISTED_KEYS = "sink.unlisted_keys", SINK_INCOMPLETE {

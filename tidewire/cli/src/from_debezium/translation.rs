@@ -64,8 +64,8 @@ fn check_server(options: &mut Options) {
     );
     if destination != "kafka" {
         let reason = format!(
-            "Debezium Server sends to {}, but only a Kafka sink can be translated. For a webhook, set this option to \
-             kafka, and replace the printed sink as docs/connect/change-events.md describes.",
+            "Debezium Server sends to {}, but only a Kafka sink can be translated. For an HTTP sink, set this option \
+             to kafka, and replace the printed sink as docs/connect/change-events.md describes.",
             shown_name(&destination)
         );
         options.refuse(SERVER_SINK, reason);
