@@ -359,31 +359,3 @@ async fn a_live_tree_gets_its_turn_beside_one_that_drains_a_backlog() {
     assert!(behind[25] <= 2 * STREAM_WINDOW_BYTES / PAGE_BYTES, "pages that arrived first: {behind:?}");
     tasks.shutdown().await;
 }
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "a measurement: run with --release --ignored --nocapture"]
-async fn throughput_of_pages_on_loopback() {
-    let mut listener = transport().listen().await.unwrap();
-    for size in [256, 4 * 1024, 64 * 1024, 256 * 1024, 1024 * 1024] {
-        let (mut mine, mut theirs) = joined(&listener.address(), &mut *listener).await;
-        let count = (1 << 31) / size.max(8 * 1024) as u64;
-        let block = Bytes::from(vec![7; size]);
-        let start = Instant::now();
-        let mut sending = tokio::task::JoinSet::new();
-        sending.spawn(async move {
-            for number in 0..count {
-                mine.sender.send(page(number, block.clone())).await.unwrap();
-            }
-            mine
-        });
-        for _ in 0..count {
-            theirs.receiver.receive().await.unwrap().unwrap();
-        }
-        let seconds = start.elapsed().as_secs_f64();
-        println!(
-            "{size:>8} bytes: {:>6.0} MB/s, {:>8.0} pages/s",
-            count as f64 * size as f64 / 1e6 / seconds,
-            count as f64 / seconds
-        );
-    }
-}
