@@ -63,7 +63,7 @@ fn restart(server: &mut Server) {
 
 #[test]
 #[ignore = "needs stores: scripts/test services"]
-fn a_reload_is_refused_until_the_slot_is_dropped() {
+fn needs_stores_a_reload_is_refused_until_the_slot_is_dropped() {
     let database = shop();
     let (server, url) = (reading(&database), database.url());
     for sections in [String::new(), section("renamed", &url, "one"), section("in", &url, "two")] {
@@ -90,7 +90,7 @@ fn a_reload_is_refused_until_the_slot_is_dropped() {
 
 #[test]
 #[ignore = "needs stores: scripts/test services"]
-fn a_reset_on_another_server_takes_a_foreign_slot_only_after_the_halt_at_it() {
+fn needs_stores_a_reset_on_another_server_takes_a_foreign_slot_only_after_the_halt_at_it() {
     let (first, second) = (shop(), shop());
     second.run("SELECT pg_create_logical_replication_slot('one', 'pgoutput')");
     second.run("INSERT INTO t VALUES (1)");
@@ -109,7 +109,7 @@ fn a_reset_on_another_server_takes_a_foreign_slot_only_after_the_halt_at_it() {
 
 #[test]
 #[ignore = "needs stores: scripts/test services"]
-fn a_slot_that_another_program_has_recreated_is_not_dropped() {
+fn needs_stores_a_slot_that_another_program_has_recreated_is_not_dropped() {
     let database = shop();
     let mut server = reading(&database);
     server.kill();
@@ -128,7 +128,7 @@ fn a_slot_that_another_program_has_recreated_is_not_dropped() {
 
 #[test]
 #[ignore = "needs stores: scripts/test services"]
-fn a_start_lists_a_removed_or_redirected_source_until_it_returns_or_is_removed() {
+fn needs_stores_a_start_lists_a_removed_or_redirected_source_until_it_returns_or_is_removed() {
     let mut database = shop();
     let (mut server, url) = (reading(&database), database.url());
     for (id, sections) in [(1, String::new()), (2, section("in", &url, "two"))] {
@@ -156,7 +156,7 @@ fn a_start_lists_a_removed_or_redirected_source_until_it_returns_or_is_removed()
 
 #[test]
 #[ignore = "needs stores: scripts/test services"]
-fn a_kept_slot_needs_no_database() {
+fn needs_stores_a_kept_slot_needs_no_database() {
     let mut database = shop();
     let mut server = reading(&database);
     database.kill();
@@ -174,7 +174,7 @@ fn a_kept_slot_needs_no_database() {
 
 #[test]
 #[ignore = "needs stores: scripts/test services"]
-fn a_source_without_a_slot_of_its_own_leaves_freely_and_drops_none() {
+fn needs_stores_a_source_without_a_slot_of_its_own_leaves_freely_and_drops_none() {
     let (database, mut server) = (shop(), Server::new("a"));
     database.run("SELECT pg_create_logical_replication_slot('foreign_slot', 'pgoutput')");
     database.run("INSERT INTO t VALUES (1)");
@@ -196,7 +196,7 @@ fn a_source_without_a_slot_of_its_own_leaves_freely_and_drops_none() {
 
 #[test]
 #[ignore = "needs stores: scripts/test services"]
-fn the_slot_is_dropped_in_the_database_that_has_it_after_the_url_has_changed() {
+fn needs_stores_the_slot_is_dropped_in_the_database_that_has_it_after_the_url_has_changed() {
     let (first, second) = (shop(), shop());
     let server = reading(&first);
     let point_at = |url: &str, state: &str| {
@@ -218,7 +218,7 @@ fn the_slot_is_dropped_in_the_database_that_has_it_after_the_url_has_changed() {
 
 #[test]
 #[ignore = "needs stores: scripts/test services"]
-fn a_reset_source_does_not_move_to_another_database_without_its_slot() {
+fn needs_stores_a_reset_source_does_not_move_to_another_database_without_its_slot() {
     let (first, second) = (shop(), shop());
     let server = reading(&first);
     run(&server, "sources pause in");
@@ -231,7 +231,7 @@ fn a_reset_source_does_not_move_to_another_database_without_its_slot() {
 
 #[test]
 #[ignore = "needs stores: scripts/test services"]
-fn the_former_name_of_a_source_does_not_drop_the_slot_of_the_new_one() {
+fn needs_stores_the_former_name_of_a_source_does_not_drop_the_slot_of_the_new_one() {
     let database = shop();
     let mut server = reading(&database);
     server.configure(&[], &(section("new", &database.url(), "one") + "key_prefix = 'new/'\n"));
@@ -245,7 +245,7 @@ fn the_former_name_of_a_source_does_not_drop_the_slot_of_the_new_one() {
 
 #[test]
 #[ignore = "needs stores: scripts/test services"]
-fn a_source_stays_listed_without_its_tree_which_cannot_be_deleted() {
+fn needs_stores_a_source_stays_listed_without_its_tree_which_cannot_be_deleted() {
     let database = shop();
     let mut server = reading(&database);
     server.configure(&[], "");
@@ -264,7 +264,7 @@ fn a_source_stays_listed_without_its_tree_which_cannot_be_deleted() {
 
 #[test]
 #[ignore = "needs stores: scripts/test services"]
-fn only_the_current_owner_drops_the_slot() {
+fn needs_stores_only_the_current_owner_drops_the_slot() {
     let (database, [mut a, mut b]) = (shop(), Server::mesh(["a", "b"]));
     let source = section("in", &database.url(), "one") + "owner = 'a'\n";
     let configure = |server: &Server, peer: &Server, sections: &str| {
