@@ -7,7 +7,7 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { freePort } from './ports.js';
-import { Site, listening, openBrowser, picture, runAction, secretOf, signIn, until, visit } from './servers.js';
+import { Site, editStatus, listening, openBrowser, picture, runAction, secretOf, signIn, until, visit } from './servers.js';
 
 const TREES = Array.from({ length: 13 }, (_, at) => `t${10 + at}`);
 const TEXT = { 'Content-Type': 'text/plain' };
@@ -182,4 +182,25 @@ test('init prints the address of the dashboard and the token file that opens it'
   const secret = readFileSync(join(created.dir, tokenFile), 'utf8');
   const page = await visit(context, browser, url, { ignoreHTTPSErrors: true, secret });
   await page.locator('#state').getByText('Healthy').waitFor();
+});
+
+test('the count of keys is marked while its tree is not ready', async (context) => {
+  const page = await open(context, 'trees');
+  await editStatus(page, ({ problems }) => problems.push({
+    kind: 'catching_up', subject: { tree: 't10' }, severity: 'notice', blocks_readiness: true, description: 't10 is catching up',
+  }));
+  await row(page, /^t10 1 catching up /).waitFor();
+  assert.equal(await page.locator('.trees .badge').count(), 1, 'a halted sink does not mark its tree');
+});
+
+test('a removed sink or source has no buttons', async (context) => {
+  const page = await open(context, 'delivery');
+  await editStatus(page, ({ sinks, sources }) => {
+    sinks[0].state = 'removed';
+    sources.push({ name: 'from-shop', tree: 't13', type: 'kafka', state: 'removed', applied: 0 });
+  });
+  for (const name of [/^to-shop .*removed/, /^from-shop .*removed/]) {
+    await row(page, name).waitFor();
+    assert.deepEqual(await row(page, name).getByRole('button').allTextContents(), []);
+  }
 });

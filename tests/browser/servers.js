@@ -219,12 +219,19 @@ export async function runAction(place, name) {
   return dialog;
 }
 
-/** Makes every incoming link look as if it had been down for eight minutes. The node reports that time as its lag. */
-export const ageIncomingLinks = (page) => page.route((url) => url.pathname === '/v1/status', async (route) => {
+export const isStatus = (url) => url.pathname === '/v1/status';
+
+/** Lets `edit` change each status before the page gets it. */
+export const editStatus = (page, edit) => page.route(isStatus, async (route) => {
   const response = await route.fetch();
   const json = await response.json();
-  for (const { direction, lag } of json.peers ?? []) lag.seconds += direction === 'receive' ? 480 : 0;
+  if (response.ok()) edit(json);
   await route.fulfill({ response, json });
+});
+
+/** Makes every incoming link look as if it had been down for eight minutes. The node reports that time as its lag. */
+export const ageIncomingLinks = (page) => editStatus(page, ({ peers }) => {
+  for (const { direction, lag } of peers) lag.seconds += direction === 'receive' ? 480 : 0;
 });
 
 /** With BROWSER_PICTURES each picture is kept there, for people. */
