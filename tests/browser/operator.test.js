@@ -7,10 +7,11 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { freePort } from './ports.js';
-import { Site, editStatus, listening, openBrowser, picture, runAction, secretOf, signIn, until, visit } from './servers.js';
+import { Site, editStatus, isStatus, listening, openBrowser, picture, runAction, secretOf, signIn, until, visit } from './servers.js';
 
 const TREES = Array.from({ length: 13 }, (_, at) => `t${10 + at}`);
 const TEXT = { 'Content-Type': 'text/plain' };
+const HOUR = 3_600_000;
 
 let browser;
 let site;
@@ -77,7 +78,8 @@ test('a dismissed sign-in leaves a banner, from which the user can sign in again
     await page.keyboard.press('Escape');
     return dialog.isHidden();
   });
-  await page.getByRole('alert').getByText('You are not signed in. The data below is from').waitFor();
+  // The page is not drawn again, so the banner must not contain an age.
+  assert.match(await page.getByRole('alert').innerText(), /^You are not signed in\. The data below is from [\d: -]+\. Sign in$/);
   assert.equal(await page.locator('#state').innerText(), 'Signed out');
   await picture(page, 'signed-out');
   await page.getByRole('alert').getByRole('button', { name: 'Sign in' }).click();
@@ -203,4 +205,50 @@ test('a removed sink or source has no buttons', async (context) => {
     await row(page, name).waitFor();
     assert.deepEqual(await row(page, name).getByRole('button').allTextContents(), []);
   }
+});
+
+test('times do not advance while the node is not responding', async (context) => {
+  for (const [fragment, label] of [['trees/t13', 'Latest snapshot'], ['disk/t13', 'sink to-shop']]) {
+    const page = await open(context, fragment);
+    await editStatus(page, ({ trees, sinks }) => {
+      trees.find(({ name }) => name === 't13').snapshot = { bytes: 77, age_seconds: 600 };
+      sinks[0].lag.seconds = 600;
+    });
+    const line = page.locator('main :is(dl > div, tr)', { hasText: label });
+    await line.getByText(/77 B|10 min ago/).waitFor();
+    await page.route(isStatus, (route) => route.abort());
+    await page.getByRole('alert').waitFor();
+    const shown = await line.innerText();
+    await page.clock.setSystemTime(Date.now() + HOUR);
+    for (let poll = 0; poll < 2; poll += 1) await page.waitForEvent('requestfailed');
+    assert.equal(await line.innerText(), shown);
+  }
+});
+
+test('the write rate does not include the time for which the page got no status', async (context) => {
+  const page = await open(context, 'trees');
+  const rate = row(page, /^t10 /).locator('[data-head="Write rate"]');
+  await rate.getByText('0/s').waitFor();
+  await page.route(isStatus, (route) => route.abort());
+  await page.getByRole('alert').waitFor();
+  await page.clock.setSystemTime(Date.now() + HOUR);
+  const json = await site.status();
+  Object.assign(json.trees.find(({ name }) => name === 't10'), { keys: 777 }).log.next = '360000';
+  await page.route(isStatus, (route) => route.fulfill({ json }));
+  await row(page, /^t10 777 /).waitFor();
+  assert.match(await rate.innerText(), /^(\u2026|0\/s)$/);
+});
+
+test('figures of the history that have aged while another page was open are not shown again', async (context) => {
+  const page = await open(context, '');
+  await page.getByText('Free disk space').waitFor();
+  await page.getByRole('link', { name: 'Records', exact: true }).click();
+  await page.locator('.records').waitFor();
+  await page.clock.setSystemTime(Date.now() + HOUR);
+  await editStatus(page, (status) => { status.version = 'later'; });
+  await page.getByText('Tidewire later').waitFor();
+  await page.route('**/status/history', (route) => route.abort());
+  await page.getByRole('link', { name: 'Overview' }).click();
+  await page.locator('.vitals').waitFor();
+  assert.equal(await page.getByText('Free disk space').count(), 0);
 });

@@ -8,7 +8,7 @@ import { edgeOrders, edgeState, treeQuery, unlistedTrees } from './edges.js';
 import { collect } from './orders.js';
 import { peerActions, stateOf } from './overview.js';
 import { isDown, shownState } from './topology.js';
-import { bytes, many, moment, span } from './words.js';
+import { bytes, many, span } from './words.js';
 
 /** The maximum number of logs on this page. The largest are shown. */
 const LOGS = 20;
@@ -67,7 +67,7 @@ function log(status, tree, again) {
   const rows = held.map((holder) => [
     [holder.kind, holder.name].join(' ').trim(),
     `${bytes(holder.bytes)} (${Math.min(100, Math.round((100 * holder.bytes) / Math.max(retained, 1)))}%)`,
-    holder.lag.seconds ? `${moment(Date.now() - holder.lag.seconds * 1000)}, ${span(holder.lag.seconds)} ago` : '\u2014',
+    holder.lag.seconds ? `${span(holder.lag.seconds)} ago` : '\u2014',
     ...stateAndActions(status, holder, again),
   ]);
   return part(`log-${tree.name}`, `Log of ${tree.name}`,

@@ -17,8 +17,9 @@ const EVERY = 2_000;
 const PATIENCE = 5_000;
 /** The delay of a poll after a change within a page, in milliseconds, so that typing a search sends few requests. */
 const TYPING_PAUSE = 150;
-/** The number of status samples over which the write rate is averaged. */
+/** The number of status samples over which the write rate is averaged, and their maximum age in milliseconds. */
 const RATED = 4;
+const RATED_AGE = RATED * (EVERY + PATIENCE);
 
 const PAGES = { '': overview, trees, records, delivery: readers, disk };
 /** Other URL fragments that lead to a page, so that bookmarks keep working. */
@@ -58,7 +59,8 @@ const statusPath = ({ limit, offset, search }) =>
  */
 const suitsPage = (query) => (data.status && !data.status.edge_summary) || statusPath(query) === statusPath(edgeQuery());
 
-const isHistoryDue = () => PAGES[page.name].showsHistory && (!data.history || Date.now() - askedHistory >= data.history.every_seconds * 1000);
+const isHistoryOld = () => !data.history || Date.now() - askedHistory >= data.history.every_seconds * 1000;
+const isHistoryDue = () => PAGES[page.name].showsHistory && isHistoryOld();
 
 function route() {
   const [path, query = ''] = location.hash.replace(/^#\/?/, '').split('?');
@@ -106,7 +108,7 @@ function drawFrame() {
     el('a', { href: `#/${name}`, 'aria-current': name === page.name ? 'page' : undefined }, title)));
   place('stale').hidden = !trouble;
   if (trouble) {
-    const since = status ? ` The data below is from ${moment(data.at)}, ${span((Date.now() - data.at) / 1000)} ago.` : '';
+    const since = status ? ` The data below is from ${moment(data.at)}.` : '';
     show(place('stale'), prose(`${trouble.message}${since} `), trouble.remedy?.());
   }
   if (!status) return;
@@ -138,8 +140,8 @@ function withoutRetired(status) {
 
 function rate(status) {
   samples.push({ at: Date.now(), boot: status.boot, next: new Map(status.trees.map((tree) => [tree.name, Number(tree.log.next)])) });
-  while (samples.length > RATED || samples[0].boot !== status.boot) samples.shift();
   const last = samples.at(-1);
+  while (samples.length > RATED || samples[0].boot !== last.boot || last.at - samples[0].at > RATED_AGE) samples.shift();
   data.rates = new Map([...last.next].flatMap(([tree, next]) => {
     // The tree of an edge site is only in the samples whose page contained that site.
     const first = samples.find((sample) => sample.next.has(tree));
@@ -165,8 +167,8 @@ async function poll() {
   try {
     const isFirst = !data.status;
     const status = withoutRetired(await askJson(statusPath(query), { signal }));
-    if (isHistoryDue()) {
-      data.history = await askJson('/v1/status/history', { signal });
+    if (isHistoryOld()) {
+      data.history = isHistoryDue() ? await askJson('/v1/status/history', { signal }) : undefined;
       askedHistory = Date.now();
     }
     if (cancelled.aborted) return;

@@ -92,7 +92,7 @@ function details(status, history, tree, redraw) {
       tree.partially_seeded ? fact('Partially seeded', `May show parts of batches from ${Object.keys(tree.partially_seeded).join(', ')} before the other trees do`) : null,
       fact('Deleted and expired keys in memory', dead ? `${count(dead)}${why ? `, retained by ${why}` : ''}` : '0'),
       tree.log.collector_off ? fact('Automatic log collection', 'off') : null,
-      fact('Latest snapshot', tree.snapshot ? `${bytes(tree.snapshot.bytes)}, ${moment(Date.now() - tree.snapshot.age_seconds * 1000)}` : 'none yet')),
+      fact('Latest snapshot', tree.snapshot ? `${bytes(tree.snapshot.bytes)}, ${span(tree.snapshot.age_seconds)} ago` : 'none yet')),
     valueFiles(status, tree),
     fallOffs(tree),
     heldParts(tree),
