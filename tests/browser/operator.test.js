@@ -252,3 +252,13 @@ test('figures of the history that have aged while another page was open are not 
   await page.locator('.vitals').waitFor();
   assert.equal(await page.getByText('Free disk space').count(), 0);
 });
+
+test('a status that the page cannot draw removes the old figures, and does not end the polling', async (context) => {
+  const page = await open(context, '');
+  await page.locator('.vitals').waitFor();
+  await editStatus(page, (status) => delete status.sinks);
+  await page.getByRole('alert').getByText('The dashboard cannot show this page').waitFor();
+  assert.equal(await page.locator('.vitals, #state .badge').count(), 0);
+  await page.unrouteAll({ behavior: 'wait' });
+  await page.locator('.vitals').waitFor();
+});

@@ -96,8 +96,18 @@ function restartPolling(delay) {
 }
 
 function draw() {
-  drawFrame();
-  if (!data.status) return;
+  try {
+    drawFrame();
+    if (data.status) drawPage();
+  } catch (error) {
+    // The previous figures would otherwise stay on screen as if they were current.
+    reportError(error);
+    show(place('state'));
+    show(place('view'), el('p', { role: 'alert' }, `The dashboard cannot show this page (${error.message}). If the node has been upgraded, reload the page.`));
+  }
+}
+
+function drawPage() {
   const view = { ...page, ...data, isCurrent: suitsPage(data.answered), redraw, again };
   show(place('view'), el('h1', { class: 'out-of-sight' }, PAGES[page.name].title), PAGES[page.name].draw(view));
 }
