@@ -262,3 +262,19 @@ test('a status that the page cannot draw removes the old figures, and does not e
   await page.unrouteAll({ behavior: 'wait' });
   await page.locator('.vitals').waitFor();
 });
+
+test('a button keeps the focus when the order of its list changes', async (context) => {
+  const page = await open(context, 'disk');
+  const button = page.locator('.log-t15').getByRole('button', { name: 'Trim log' });
+  await button.focus();
+  let largest;
+  await editStatus(page, ({ trees }) => {
+    for (const { name, log } of trees) log.physical_bytes = name === largest ? 2 : 1;
+  });
+  for (largest of ['t22', 't15', 't10']) {
+    await page.locator(`.room + .log-${largest}`).waitFor();
+    assert.ok(await button.evaluate((element) => element === document.activeElement), largest);
+    const others = TREES.filter((name) => name !== largest);
+    assert.deepEqual(await page.locator('.room ~ section h2').allTextContents(), [largest, ...others].map((name) => `Log of ${name}`));
+  }
+});

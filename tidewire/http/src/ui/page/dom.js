@@ -29,26 +29,26 @@ const isSame = (a, b) => a.nodeType === b.nodeType && a.nodeName === b.nodeName
   && a.dataset?.key === b.dataset?.key;
 
 function patchChildren(target, fresh) {
+  const unused = [...target.childNodes];
+  const children = [...fresh.childNodes].map((next) => {
+    const index = unused.findIndex((old) => isSame(old, next));
+    if (index < 0) return next;
+    const [old] = unused.splice(index, 1);
+    patch(old, next);
+    return old;
+  });
+  for (const gone of unused) gone.remove();
   let at = target.firstChild;
-  for (const next of [...fresh.childNodes]) {
-    let found = at;
-    while (found && !isSame(found, next)) found = found.nextSibling;
-    if (!found) {
-      target.insertBefore(next, at);
-      continue;
+  for (const child of children) {
+    // An element loses the focus when it is moved. The ones before it make way instead, and are inserted again in their turn.
+    if (child !== at && child.contains(document.activeElement)) {
+      while (at !== child) {
+        at = at.nextSibling;
+        at.previousSibling.remove();
+      }
     }
-    while (at !== found) {
-      const gone = at;
-      at = at.nextSibling;
-      gone.remove();
-    }
-    patch(found, next);
-    at = found.nextSibling;
-  }
-  while (at) {
-    const gone = at;
-    at = at.nextSibling;
-    gone.remove();
+    if (child === at) at = at.nextSibling;
+    else target.insertBefore(child, at);
   }
 }
 
