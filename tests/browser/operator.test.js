@@ -278,3 +278,12 @@ test('a button keeps the focus when the order of its list changes', async (conte
     assert.deepEqual(await page.locator('.room ~ section h2').allTextContents(), [largest, ...others].map((name) => `Log of ${name}`));
   }
 });
+
+test('a token that may not list dead letters gets their number, and the page does not ask for them', async (context) => {
+  const page = await open(context, 'delivery', 'reader');
+  const requested = [];
+  page.on('request', (request) => requested.push(request.url()));
+  await editStatus(page, ({ sinks }) => { sinks[0].dead_letters = 3; });
+  await page.locator('.letters').getByText('3 dead letters. Listing them needs a token with the admin role.').waitFor();
+  assert.deepEqual(requested.filter((url) => url.includes('/admin/')), []);
+});

@@ -9,7 +9,7 @@ import {
 } from './orders.js';
 import { edgeList, focusSearch, listQuery, unlistedTrees, withoutEdgeSites } from './edges.js';
 import { brokenFirst, destinationOf, directionOf, remoteLinkPart, stateOf } from './overview.js';
-import { askJson, failureOf, ofTree } from './server.js';
+import { askJson, failureOf, hasRole, ofTree } from './server.js';
 import { isDown, levelOf, shownState, sourceLag, tableSummary, worstFirst } from './topology.js';
 import { bytes, count, many, moment, span, visible } from './words.js';
 
@@ -66,7 +66,7 @@ export function refresh({ status, redraw }) {
       const pages = pagesByTree.get(tree.name) ?? 1;
       return [`streams ${tree.name}`, `${versionOf(status, tree)} ${pages}`, (get) => readStreams(tree.name, pages, get)];
     }),
-    ...letterPlaces(status).map((place) => [`letters ${place.key}`, place.number, (get) => readLetters(place, get)]),
+    ...(hasRole('admin') ? letterPlaces(status) : []).map((place) => [`letters ${place.key}`, place.number, (get) => readLetters(place, get)]),
   ];
   for (const name of lists.keys()) {
     if (!wanted.some(([other]) => other === name)) lists.delete(name);
@@ -345,10 +345,11 @@ function otherTrees(status, shown, addPage) {
       el('option', { value: '' }, 'Select a tree'), others.map((tree) => el('option', { 'data-key': tree.name, value: tree.name }, tree.name))));
 }
 
-function letterList({ key, tree, sink }, again) {
+function letterList({ key, tree, sink, number }, again) {
   const { value, error } = lists.get(`letters ${key}`) ?? {};
   return el('div', { 'data-key': key },
     el('h3', null, sink ? `Rejected by the destination of ${sink.name} (${tree})` : `Could not be applied to ${tree}`),
+    !hasRole('admin') && el('p', null, `${many(number, 'dead letter')}. Listing them needs a token with the admin role.`),
     error && el('p', { role: 'status' }, prose(error)),
     value && letterTable(value, sink, tree, again));
 }
