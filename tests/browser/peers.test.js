@@ -34,6 +34,23 @@ test('a comparison is dated, and is no longer green once the copies may differ',
   await page.getByText(/^As of .*\d:\d\d\. The copies may have changed since then/).waitFor();
 });
 
+test('the late result of a comparison does not replace that of a newer one', async (context) => {
+  const [near] = await startPair(context);
+  const page = await visit(context, browser, `${near.url}/#/trees/orders`);
+  const held = Promise.withResolvers();
+  await page.route('**/verify?*', held.resolve, { times: 1 });
+  await page.getByText('Compare with another site').click();
+  const button = page.getByRole('button', { name: 'Compare with us-east' });
+  await button.click();
+  const first = await held.promise;
+  await button.click();
+  await page.getByText('us-east had the same data').waitFor();
+  await first.abort();
+  await near.put('orders', 'order-1', 'paid');
+  await page.getByText('(1 key)').waitFor();
+  assert.match(await page.locator('.compare').innerText(), /us-east had the same data/);
+});
+
 test('a peer that stops while no write waits gets advice, with a harmless step first', async (context) => {
   const [near, far] = await startPair(context);
   await far.kill();

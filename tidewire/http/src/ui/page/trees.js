@@ -174,13 +174,15 @@ function comparison(status, tree, redraw) {
   if (!peers.length) return undefined;
   const known = compared.get(tree.name);
   const compare = async (peer) => {
-    compared.set(tree.name, { peer, said: `Comparing with ${peer}\u2026` });
+    // The response changes only its own entry, so a late one cannot replace a newer comparison.
+    const entry = { peer, message: `Comparing with ${peer}\u2026` };
+    compared.set(tree.name, entry);
     redraw();
     try {
       const found = await askJson(`${ofTree(tree.name, 'verify')}?${new URLSearchParams({ peer })}`, { method: 'POST' });
-      compared.set(tree.name, { peer, found, at: Date.now(), version: versionOf(status, tree) });
+      Object.assign(entry, { message: undefined, found, at: Date.now(), version: versionOf(status, tree) });
     } catch (error) {
-      compared.set(tree.name, { peer, said: `Could not compare with ${peer} at ${moment(Date.now())}: ${failureOf(error)}` });
+      entry.message = `Could not compare with ${peer} at ${moment(Date.now())}: ${failureOf(error)}`;
     }
     redraw();
   };
@@ -189,7 +191,7 @@ function comparison(status, tree, redraw) {
   return el('details', { class: 'compare' },
     el('summary', null, 'Compare with another site'),
     el('div', { class: 'buttons' }, peers.map((peer) => el('button', { type: 'button', onclick: () => compare(peer) }, `Compare with ${peer}`))),
-    known && el('div', { role: 'status' }, known.said ? prose(known.said) : [
+    known && el('div', { role: 'status' }, known.message ? prose(known.message) : [
       el('p', { class: 'quiet' }, `As of ${moment(known.at)}.`, !isCurrent && ' The copies may have changed since then.'),
       differences(known, isCurrent), digests(status.cluster, known)]),
     known?.found?.differences.length > 0 && el('div', null, repairHint(tree.name, known.peer)),
