@@ -77,6 +77,8 @@ class Chain:
         self.shops = [Site(binary, self.root, f"shop-{number}") for number in range(1, shops + 1)]
         self.acknowledged: dict[str, list[str]] = {shop.name: [] for shop in self.shops}
         self.tills, self.closing = threading.Thread(target=self.sell, daemon=True), threading.Event()
+        # The tills wait while this is held.
+        self.till_lock = threading.Lock()
         self.failures = 0
 
     def fail(self, message: str) -> None:
@@ -118,6 +120,8 @@ class Chain:
                 token = (shop.folder / "app.token").read_text().strip()
                 if shop.request("POST", f"/v1/trees/{shop.name}/batch", json.dumps({"ops": operations}), token) is not None:
                     self.acknowledged[shop.name].append(sale)
+            with self.till_lock:
+                pass
             if self.closing.wait(0.05):
                 return
 
@@ -128,6 +132,19 @@ class Chain:
         time.sleep(3)
         if not holds_within(SETTLE_SECONDS, lambda: not self.complaints()):
             sys.exit(f"the sites do not become healthy: {self.complaints()}")
+
+    def await_snapshot_rows(self) -> None:
+        """Waits until the sinks have caught up. If an owner is lost among snapshot rows, its successor sends every key again."""
+
+        def are_caught_up() -> bool:
+            sinks = [sink for hub in self.hubs for sink in json.loads(hub.request("GET", "/v1/status") or "{}").get("sinks", [])]
+            return Counter(sink["state"] for sink in sinks) == {"caught_up": len(SINKS), "standby": len(SINKS)}
+
+        with self.till_lock:
+            if not holds_within(SETTLE_SECONDS, are_caught_up):
+                self.fail("the sinks do not catch up")
+        # The next event has to meet sales that are under way.
+        time.sleep(2)
 
     def back_up_and_go_on(self, hub: Site) -> None:
         """Takes a backup that then lacks a price, and sales that a shop has trimmed from its log."""
@@ -174,6 +191,7 @@ class Chain:
             print(f"{hub.name} {event}", flush=True)
             events[event](hub, other)
             self.settle()
+            self.await_snapshot_rows()
             if number == len(steps) // 2:
                 self.open(self.shops[-1])
 
