@@ -380,4 +380,11 @@ mod tests {
         assert!(folder.path().join("tidewire-config-show.1").is_file());
         assert!(pages(folder.path().join("missing")).is_err());
     }
+
+    #[test]
+    fn a_prefix_or_the_name_of_a_consumer_may_start_with_a_hyphen() {
+        for line in ["tidewire watch orders --prefix -x", "tidewire consumers show -x --tree orders"] {
+            CommandLine::try_parse_from(line.split(' ')).expect(line);
+        }
+    }
 }

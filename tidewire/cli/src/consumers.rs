@@ -25,6 +25,7 @@ pub enum ConsumersCommand {
     /// Show a consumer's position in each of its streams
     Show {
         /// The consumer's name
+        #[arg(allow_hyphen_values = true)]
         name: String,
         #[command(flatten)]
         place: Place,
@@ -32,6 +33,7 @@ pub enum ConsumersCommand {
     /// Pause a consumer after its current item
     Pause {
         /// The consumer's name
+        #[arg(allow_hyphen_values = true)]
         name: String,
         /// The reason, shown to other operators
         #[arg(long, default_value = "")]
@@ -42,6 +44,7 @@ pub enum ConsumersCommand {
     /// Resume a consumer at the item where it stopped
     Resume {
         /// The consumer's name
+        #[arg(allow_hyphen_values = true)]
         name: String,
         /// From now on, retry failing items without limit instead of pausing
         #[arg(long)]
@@ -52,6 +55,7 @@ pub enum ConsumersCommand {
     /// Skip the item at which a consumer stopped, or the items that were trimmed before it processed them
     Skip {
         /// The consumer's name
+        #[arg(allow_hyphen_values = true)]
         name: String,
         /// Skip the failing item or the trimmed items of this stream
         #[arg(long, value_name = "PATH")]
@@ -65,6 +69,7 @@ pub enum ConsumersCommand {
     /// Move a consumer to another position in a stream; items may be processed again
     Restart {
         /// The consumer's name
+        #[arg(allow_hyphen_values = true)]
         name: String,
         /// The stream
         stream: String,
@@ -77,6 +82,7 @@ pub enum ConsumersCommand {
     /// Move a consumer's home from this site to another, which then grants its leases
     Move {
         /// The consumer's name
+        #[arg(allow_hyphen_values = true)]
         name: String,
         /// The cluster.id of the new home
         #[arg(long, value_name = "SITE")]
@@ -90,6 +96,7 @@ pub enum ConsumersCommand {
     /// Make this site the home of a consumer whose home is permanently lost and sealed
     Failover {
         /// The consumer's name
+        #[arg(allow_hyphen_values = true)]
         name: String,
         /// The tree that contains the consumer
         #[arg(long)]
@@ -100,6 +107,7 @@ pub enum ConsumersCommand {
     /// Remove a consumer and its progress; its streams are kept
     Remove {
         /// The consumer's name
+        #[arg(allow_hyphen_values = true)]
         name: String,
         #[command(flatten)]
         place: Place,

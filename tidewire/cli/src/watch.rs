@@ -39,7 +39,7 @@ pub struct WatchArgs {
     ttl: Option<String>,
     /// Print only the changes to keys that start with this. After widening it, use --from beginning to get the keys
     /// that were skipped
-    #[arg(long)]
+    #[arg(long, allow_hyphen_values = true)]
     prefix: Option<OsString>,
     /// Also print resolved markers, which show that all changes up to a time have been delivered
     #[arg(long)]
