@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { Site, ageIncomingLinks, editStatus, openBrowser, picture, runAction, secretOf, signIn, until, visit } from './servers.js';
+import { Site, ageIncomingLinks, openBrowser, picture, runAction, secretOf, signIn, until, visit } from './servers.js';
 
 const SHOPS = Array.from({ length: 12 }, (_, at) => `shop-${10 + at}`);
 /** The last by name, so that only its backlog can put it first. */
@@ -79,25 +79,24 @@ test('a shop can be compared in its own tree, but not in a shared one', async (c
   await page.getByText(`${SHOPS[0]} had the same data`).waitFor();
 });
 
-test('a trace shows an absent shop as away, whether or not the status lists it', async (context) => {
+test('a trace shows an absent shop as away', async (context) => {
   await hub.put('catalogue', 'price-1', '12');
   const page = await open(context, 'records/catalogue');
-  for (const isListed of [true, false]) {
-    await page.route('**/v1/status?*', (route) => route.continue({ url: `${route.request().url()}&edge_search=${isListed ? BEHIND : SHOPS[0]}` }));
-    await page.reload();
-    await page.getByRole('row', { name: /^price-1/ }).getByRole('button', { name: 'Trace' }).click();
-    const link = page.locator(`.trace tr[data-key="${BEHIND}"] [data-head="Link"]`);
-    assert.match(await link.innerText(), /^From hub: away( since [\d: -]+)?$/);
-  }
+  await page.getByRole('row', { name: /^price-1/ }).getByRole('button', { name: 'Trace' }).click();
+  const link = page.locator(`.trace tr[data-key="${BEHIND}"] [data-head="Link"]`);
+  assert.match(await link.innerText(), /^From hub: away( since [\d: -]+)?$/);
+  assert.equal(await link.locator('.bad').count(), 0);
 });
 
-test('the link from another hub to an absent shop is not shown as broken', async (context) => {
-  const page = await open(context, '');
-  await editStatus(page, ({ trees }) => {
-    trees[0].remote_links = [BEHIND, 'warehouse'].map((to) => ({ from: 'other-hub', to, state: 'connecting', reported_by: 'other-hub', stale: false }));
-  });
-  await page.locator('.remote').waitFor();
-  assert.deepEqual(await page.locator('.remote tbody th').allTextContents(), ['other-hub \u2192 warehouse']);
+test('a peer of a hub shows the hub\'s broken links, but not those to absent shops', async (context) => {
+  const [head, office, warehouse] = await Promise.all(['head', 'office', 'warehouse'].map((id) => Site.new(id)));
+  context.after(() => Promise.all([head.kill(), office.kill()]));
+  const peer = ({ id, replication }) => `[[peers]]\nid = "${id}"\nurl = "http://127.0.0.1:${replication}"\n`;
+  const shop = `[[peers]]\nid = "${BEHIND}"\ndial = "in"\nexpect_every = "7d"\nrights = [{ tree = "catalogue", write = false }]\n`;
+  await Promise.all([head.start(tree('catalogue') + peer(office) + peer(warehouse) + shop), office.start(tree('catalogue') + peer(head))]);
+  const page = await visit(context, browser, office.url);
+  await page.locator('.remote').getByText('head \u2192 warehouse').waitFor();
+  assert.doesNotMatch(await page.locator('.remote').innerText(), /shop/);
 });
 
 test('a source that collects the shops lists the trees that are not current', async (context) => {

@@ -10,7 +10,8 @@ pub struct SiteLink {
     pub from: String,
     /// The site that receives.
     pub to: String,
-    /// `working`, or one of the link states `connecting`, `waiting`, `paused`, `refused` and `fell_off`.
+    /// `working`, or one of the link states `connecting`, `waiting`, `paused`, `refused` and `fell_off`. In a trace,
+    /// a link that waits for an edge site is `away`.
     pub state: String,
     /// Why the link is not working. Figures in it date from when the reason first appeared.
     pub reason: Option<String>,

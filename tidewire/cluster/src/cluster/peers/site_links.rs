@@ -13,6 +13,8 @@ use tidewire_core::transport::wire::{LinkReport, LinkReports};
 use tidewire_core::tree::Tree;
 
 use super::links::Links;
+use super::registry::PeerRegistry;
+use crate::config::Dial;
 use crate::status::{Direction, PeerState, PeerStatus, SiteLink};
 use crate::trace::{SiteTrace, SiteTraceState};
 
@@ -24,10 +26,17 @@ const MAX_LINKS: usize = attachments::LINKS.budget / (MAX_REASON_BYTES + 128);
 const MAX_REASON_BYTES: usize = 400;
 
 const WORKING: &str = "working";
+/// The state of a link that waits for an edge site to connect, which is no fault. Only its hub can tell.
+const AWAY: &str = "away";
 /// The states in which a link is open, so that reports can travel over it.
 const OPEN: [&str; 2] = [WORKING, PeerState::Waiting.name()];
-const CLOSED: [PeerState; 4] =
-    [PeerState::Connecting, PeerState::Paused, PeerState::Refused, PeerState::FellOff];
+const CLOSED: [&str; 5] = [
+    AWAY,
+    PeerState::Connecting.name(),
+    PeerState::Paused.name(),
+    PeerState::Refused.name(),
+    PeerState::FellOff.name(),
+];
 
 /// The links that each site has described, by the name of the site or tree.
 pub(in crate::cluster) type LinkLists = SmallMap<String, Vec<LinkReport>>;
@@ -51,9 +60,10 @@ impl Links {
         for tree in self.trees.all() {
             let name = tree.identity().tree.as_str();
             let earlier = before.get(name).map_or(&[][..], Vec::as_slice);
-            let described = by_tree.get(name).into_iter().flatten().map(|link| describe(link, earlier, now));
+            let own = by_tree.get(name).into_iter().flatten();
+            let described = own.map(|link| describe(&self.state.lock().roll, link, earlier, now));
             let mut message = LinkReports { links: described.collect() };
-            message.links.sort_by_key(|link| link.state == WORKING);
+            message.links.sort_by_key(|link| (link.state == AWAY, link.state == WORKING));
             message.links.truncate(MAX_LINKS);
             tree.reports().set_neighbors(neighbors(by_tree.get(name).map_or(&[][..], Vec::as_slice)));
             if let Err(error) = tree.reports().attach(ATTACHMENT, &message) {
@@ -64,10 +74,12 @@ impl Links {
         self.state.lock().reported_links = reported;
     }
 
-    /// Returns the links of a tree between other sites. `links` are this site's own.
+    /// Returns the links of a tree between other sites, except those that wait for an edge site. `links` are this
+    /// site's own.
     pub(in crate::cluster) fn remote_links(&self, tree: &Tree, links: &LinksByTree<'_>) -> Vec<SiteLink> {
         let mut all = self.site_links(tree, links);
-        all.retain(|link| link.from != self.context.id().as_str() && link.to != self.context.id().as_str());
+        let own = self.context.id().as_str();
+        all.retain(|link| link.from != own && link.to != own && link.state != AWAY);
         all
     }
 
@@ -79,7 +91,10 @@ impl Links {
         let state = self.state.lock();
         let earlier = state.reported_links.get(name).map_or(&[][..], Vec::as_slice);
         let own = links.get(name).into_iter().flatten();
-        let own = own.map(|link| LinkReport { reason: reason_of(link), ..describe(link, earlier, 0) });
+        let own = own.map(|link| LinkReport {
+            reason: reason_of(&state.roll, link),
+            ..describe(&state.roll, link, earlier, 0)
+        });
         lists.insert(self.context.id().to_string(), own.collect());
         let mut all = combine(self.context.id().as_str(), &lists);
         all.retain(|link| {
@@ -143,18 +158,27 @@ fn neighbors(links: &[&PeerStatus]) -> Neighbors {
     neighbors
 }
 
-fn reason_of(link: &PeerStatus) -> String {
-    link.reason.clone().filter(|_| !link.state.is_flowing()).unwrap_or_default()
+fn state_of(roll: &PeerRegistry, link: &PeerStatus) -> &'static str {
+    let is_edge_site = |id: ClusterId| roll.peer(&id).is_ok_and(|peer| peer.dial == Dial::In);
+    match link.state {
+        state if state.is_flowing() => WORKING,
+        PeerState::Connecting if ClusterId::new(&link.id).is_ok_and(is_edge_site) => AWAY,
+        state => state.name(),
+    }
+}
+
+fn reason_of(roll: &PeerRegistry, link: &PeerStatus) -> String {
+    link.reason.clone().filter(|_| ![WORKING, AWAY].contains(&state_of(roll, link))).unwrap_or_default()
 }
 
 /// Describes a link for a report. The time and the reason stay as they were `earlier` unless they have really changed.
-fn describe(link: &PeerStatus, earlier: &[LinkReport], now_ms: u64) -> LinkReport {
+fn describe(roll: &PeerRegistry, link: &PeerStatus, earlier: &[LinkReport], now_ms: u64) -> LinkReport {
     let incoming = link.direction == Direction::Receive;
-    let state = if link.state.is_flowing() { WORKING } else { link.state.name() };
+    let state = state_of(roll, link);
     let same = earlier
         .iter()
         .find(|other| other.peer == link.id && other.incoming == incoming && other.state == state);
-    let reason = shortened(reason_of(link));
+    let reason = shortened(reason_of(roll, link));
     let words = |text: &str| text.replace(|character: char| character.is_ascii_digit(), "");
     LinkReport {
         peer: link.id.clone(),
@@ -183,7 +207,7 @@ fn links_in(report: &SiteReport) -> Option<(String, Vec<LinkReport>)> {
 }
 
 fn valid_links(site: &str, links: Vec<LinkReport>) -> Vec<LinkReport> {
-    let is_known = |state: &str| OPEN.contains(&state) || CLOSED.iter().any(|closed| closed.name() == state);
+    let is_known = |state: &str| OPEN.contains(&state) || CLOSED.contains(&state);
     let is_valid =
         |link: &LinkReport| link.peer != site && ClusterId::new(&link.peer).is_ok() && is_known(&link.state);
     let links = links.into_iter().take(MAX_LINKS).filter(is_valid);

@@ -183,7 +183,7 @@ export function draw({ status }) {
     live: [`Changes to ${view.tree}`, ['Key', 'Change', 'Value', 'Written', 'Origin', 'Expires'], ['watch', view.tree]],
     conflicts: [`Conflicts in ${view.tree}`, ['Key', 'Lost change', 'Lost value', 'Written', 'Origin', 'Lost to'], ['watch', view.tree, '--conflicts']],
   }[view.mode];
-  return [tracePart(status, redraw), elementsPart(redraw), part('records', heading, form, unlistedTrees(status),
+  return [tracePart(redraw), elementsPart(redraw), part('records', heading, form, unlistedTrees(status),
     el('p', { role: 'status', class: 'outcome' }, view.said ? prose(view.said) : summary()),
     view.readAt && el('p', { class: 'quiet' }, `As of ${moment(view.readAt)}. Search again to refresh.`),
     view.gaps && el('p', null, badge('warn', 'Incomplete'), ` Other sites may have more keys (${wordOf(view.gaps)}).`),

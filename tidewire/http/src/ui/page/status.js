@@ -69,14 +69,12 @@ export const keysIn = (tree) => tree.keys ?? tree.entries;
 
 /**
  * Returns the links between other sites, each with its trees. Trees in which a link has the same state share an entry,
- * and links that do not work come first. A link that only waits for an absent edge site is left out.
+ * and links that do not work come first.
  */
 export function remoteLinks(status) {
   const links = new Map();
-  const absent = new Set(status.edges?.filter(({ state }) => state !== 'connected').map(({ id }) => id));
   for (const tree of status.trees) {
     for (const link of tree.remote_links ?? []) {
-      if (link.state === 'connecting' && (absent.has(link.from) || absent.has(link.to))) continue;
       const key = [link.from, link.to, link.state, link.stale].join(' ');
       if (!links.has(key)) links.set(key, { ...link, key, trees: [] });
       links.get(key).trees.push(tree.name);

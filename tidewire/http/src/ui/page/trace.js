@@ -52,12 +52,12 @@ async function refresh(asked, redraw) {
   redraw();
 }
 
-export function tracePart(status, redraw) {
+export function tracePart(redraw) {
   if (!shown) return undefined;
   const { tree, key, base64, trace, message } = shown;
   return part('trace', ['Trace of ', el('span', { class: 'key' }, key === undefined ? escaped(fromBase64(base64)) : visible(key))],
     el('p', { id: 'trace', tabindex: '-1', role: 'status', class: 'outcome' }, prose(message)),
-    trace && [lastWrite(trace), siteTable(status, trace), deliveryTable(trace), waitingTable(trace)],
+    trace && [lastWrite(trace), siteTable(trace), deliveryTable(trace), waitingTable(trace)],
     el('div', { class: 'buttons' },
       el('button', { type: 'button', onclick: () => refresh(shown, redraw) }, 'Refresh'),
       el('button', { type: 'button', onclick: () => { closeTrace(); redraw(); } }, 'Close')),
@@ -79,20 +79,11 @@ function lastWrite({ state, write }) {
     facts && el('dl', null, facts.filter(Boolean).map(([name, value]) => el('div', null, el('dt', null, name), el('dd', null, value))))];
 }
 
-/** Returns the links to a site. Those that wait for an edge site get its state, as on the other pages. */
-function linksTo(status, { site, links }) {
-  const listed = status.edges?.find(({ id }) => id === site);
-  // A status has the links to every peer, except to the edge sites that it leaves out.
-  const isUnlisted = links.some(({ from }) => from === status.cluster) && !status.peers.some(({ id }) => id === site);
-  const absence = { state: listed?.state === 'overdue' ? 'overdue' : 'away', reason: undefined };
-  return links.map((link) => ((listed || isUnlisted) && link.state === 'connecting' ? { ...link, ...absence } : link));
-}
-
-function siteTable(status, { site: own, sites }) {
+function siteTable({ site: own, sites }) {
   const rows = sites.map(({ site, state, links }) => [
     site === own ? `${site} (this site)` : site,
     stateBadge(SITE_STATES, state),
-    links.length ? linksTo(status, { site, links }).map((link) => el('div', null, `From ${link.from}: `, linkState(link))) : NONE,
+    links.length ? links.map((link) => el('div', null, `From ${link.from}: `, linkState(link))) : NONE,
   ]);
   return rows.length > 0 && table('Sites, according to their last reports', ['Site', 'State', 'Link'], rows, sites.map(({ site }) => site));
 }
