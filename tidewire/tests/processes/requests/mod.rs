@@ -13,7 +13,7 @@ use serde_json::Value;
 use tidewire_core::random::Random;
 
 use self::client::{Answer, ask};
-use self::making::{Call, Description};
+use self::making::{Call, Description, Operation};
 use super::server::Server;
 use super::{eventually, now, pause, random, time_limit};
 
@@ -108,13 +108,19 @@ fn reach_all(server: &Server, description: &Description, kinds: &BTreeSet<String
     let reachable = description.operations.iter().filter(|operation| {
         operation.can_succeed() && OUT_OF_REACH.iter().all(|(name, _)| *name != operation.name)
     });
+    let (about_letters, others): (Vec<_>, Vec<_>) =
+        reachable.partition(|operation| operation.name.ends_with("DeadLetter"));
+    reach(server, description, kinds, &about_letters);
+    // A dead letter may hide a rival of a new consumer, whose first claim would then wait for 30 s.
+    let replay = about_letters.into_iter().find(|operation| operation.name == "replayDeadLetter");
+    while letter(server).is_some() {
+        reach(server, description, kinds, &[replay.expect("an operation")]);
+    }
     let mut turns: [Vec<_>; 4] = Default::default();
-    for operation in reachable {
+    for operation in others {
         let turn = match operation.method.as_str() {
             "PUT" => 0,
             _ if consumers::is_about_one(operation) => 0,
-            // A snapshot of the peer brings what they stand for.
-            _ if operation.name.ends_with("DeadLetter") => 0,
             // They need a link to the peer, and others cut that.
             _ if ["verifyTree", "repairTree", "moveStreams", "moveConsumer"]
                 .contains(&operation.name.as_str()) =>
@@ -125,42 +131,47 @@ fn reach_all(server: &Server, description: &Description, kinds: &BTreeSet<String
             "DELETE" => 3,
             _ => 2,
         };
-        turns[turn].push((operation, String::new()));
+        turns[turn].push(operation);
     }
-    for mut left in turns {
-        for round in 0..100 {
-            left.retain_mut(|(operation, said)| {
-                for before in description.before(operation) {
-                    let mut call = before.example(letter(server));
-                    if operation.name == "abortSaga" {
-                        // The saga of the other examples gets committed.
-                        call.target = call.target.replace("checkout-20", "checkout-21");
-                    }
-                    ask(server.http_port(), &call);
+    for operations in turns {
+        reach(server, description, kinds, &operations);
+    }
+}
+
+/// Repeats the examples of `operations` until each has succeeded.
+fn reach(server: &Server, description: &Description, kinds: &BTreeSet<String>, operations: &[&Operation]) {
+    let mut left: Vec<_> = operations.iter().map(|operation| (*operation, String::new())).collect();
+    for round in 0..100 {
+        left.retain_mut(|(operation, said)| {
+            for before in description.before(operation) {
+                let mut call = before.example(letter(server));
+                if operation.name == "abortSaga" {
+                    // The saga of the other examples gets committed.
+                    call.target = call.target.replace("checkout-20", "checkout-21");
                 }
-                let call = if consumers::is_about_one(operation) {
-                    consumers::prepared_example(server.http_port(), description, operation)
-                } else {
-                    operation.example(letter(server))
-                };
-                let answer = ask(server.http_port(), &call);
-                check(&call, &answer, kinds);
-                *said = format!("{call}: {} {}", answer.status, String::from_utf8_lossy(&answer.body));
-                !(200..300).contains(&answer.status)
-            });
-            if left.is_empty() {
-                break;
+                ask(server.http_port(), &call);
             }
-            pause(if round < 10 { 50 } else { 300 });
+            let call = if consumers::is_about_one(operation) {
+                consumers::prepared_example(server.http_port(), description, operation)
+            } else {
+                operation.example(letter(server))
+            };
+            let answer = ask(server.http_port(), &call);
+            check(&call, &answer, kinds);
+            *said = format!("{call}: {} {}", answer.status, String::from_utf8_lossy(&answer.body));
+            !(200..300).contains(&answer.status)
+        });
+        if left.is_empty() {
+            break;
         }
-        let left: Vec<_> =
-            left.iter().map(|(operation, said)| format!("{}: {said}", operation.name)).collect();
-        assert!(
-            left.is_empty(),
-            "their examples never succeed: mend \"example\" in tidewire/http/src/openapi.json, let `world` make what they name, or say in OUT_OF_REACH why they cannot:\n{}",
-            left.join("\n")
-        );
+        pause(if round < 10 { 50 } else { 300 });
     }
+    let left: Vec<_> = left.iter().map(|(operation, said)| format!("{}: {said}", operation.name)).collect();
+    assert!(
+        left.is_empty(),
+        "their examples never succeed: mend \"example\" in tidewire/http/src/openapi.json, let `world` make what they name, or say in OUT_OF_REACH why they cannot:\n{}",
+        left.join("\n")
+    );
 }
 
 fn send(
