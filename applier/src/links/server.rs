@@ -91,6 +91,8 @@ pub(crate) struct Enrolled {
 pub(crate) struct ServerInner {
     pub(crate) config: ServerConfig,
     pub(crate) stop: CancellationToken,
+    /// Cancelled once callers are accepted.
+    opened: CancellationToken,
     pub(crate) state: Mutex<Enrolled>,
     /// Looks up the trees that peers may compare. If `None`, comparisons are refused.
     pub(super) readable: Mutex<Option<ReadableTree>>,
@@ -124,10 +126,19 @@ impl Server {
     /// Starts accepting links. Every peer is refused until [`allow`](Self::allow) and
     /// [`enroll_tree`](Self::enroll_tree) have been called.
     pub fn spawn(tasks: &Tasks, listener: Box<dyn Listener>, config: ServerConfig) -> Self {
+        let server = Self::spawn_closed(tasks, listener, config);
+        server.open();
+        server
+    }
+
+    /// Like [`spawn`](Self::spawn), but callers wait until [`open`](Self::open), so that no peer is refused before it
+    /// has been allowed.
+    pub fn spawn_closed(tasks: &Tasks, listener: Box<dyn Listener>, config: ServerConfig) -> Self {
         let address = listener.address().into();
         let inner = Arc::new(ServerInner {
             config,
             stop: tasks.stop_token().child_token(),
+            opened: CancellationToken::new(),
             state: Mutex::default(),
             readable: Mutex::default(),
             clients: Mutex::default(),
@@ -145,6 +156,11 @@ impl Server {
         });
         inner.accepting.close();
         Self { inner, address }
+    }
+
+    /// Starts accepting links after [`spawn_closed`](Self::spawn_closed).
+    pub fn open(&self) {
+        self.inner.opened.cancel();
     }
 
     /// Returns the address that peers connect to.
@@ -470,6 +486,7 @@ fn wishes_from(applier: &Applier, peer: &ClusterId) -> bool {
 async fn accept(mut listener: Box<dyn Listener>, server: Arc<ServerInner>) {
     let pending_links = Arc::new(Semaphore::new(MAX_STRANGERS));
     let next = async |listener: &mut Box<dyn Listener>| {
+        server.opened.cancelled().await;
         let pending = pending_links.clone().acquire_owned().await.expect("the semaphore is never closed");
         listener.accept().await.map(|link| (link, pending))
     };

@@ -166,7 +166,7 @@ impl Links {
         self.update_hub_messages(state);
     }
 
-    /// Starts to take links. Every peer is refused until it is allowed and its tree is enrolled.
+    /// Binds the address for links. Callers wait until the server is opened.
     pub(in crate::cluster) async fn listen(&self, tasks: &Tasks, listed: &[Peer]) -> Result<(), Error> {
         let stored = PeerRegistry::read(self.context.meta.as_ref()).await?;
         self.last_contacts.load(self.context.meta.as_ref(), self.context.wall.now_millis()).await?;
@@ -182,7 +182,7 @@ impl Links {
         let listener = self.mailboxes.listen(self.transports.listen(&peers).await?);
         let (cluster, news) = (self.context.id.clone(), self.news.clone());
         let config = ServerConfig { cluster, boot: self.boot, news };
-        *self.server.lock() = Some(Server::spawn(tasks, listener, config));
+        *self.server.lock() = Some(Server::spawn_closed(tasks, listener, config));
         self.offers.run_with(tasks);
         Ok(())
     }

@@ -70,6 +70,7 @@ impl Cluster {
             self.0.backups.recall_last_backup().await?;
             self.0.links.recall(&config.peers).await?;
             self.0.links.connect().await?;
+            self.0.links.server().inspect(|server| server.open());
             self.0.first_catch_up.watch_new_trees();
             for tree in self.trees() {
                 self.0.homes.start(&tree).await;
