@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { Site, ageIncomingLinks, openBrowser, picture, runAction, secretOf, signIn, until, visit } from './servers.js';
+import { Site, ageIncomingLinks, editStatus, openBrowser, picture, runAction, secretOf, signIn, until, visit } from './servers.js';
 
 const SHOPS = Array.from({ length: 12 }, (_, at) => `shop-${10 + at}`);
 /** The last by name, so that only its backlog can put it first. */
@@ -77,6 +77,17 @@ test('a shop can be compared in its own tree, but not in a shared one', async (c
   await page.locator(`.tree-${SHOPS[0]}`).getByText('Compare with another site').click();
   await page.getByRole('button', { name: `Compare with ${SHOPS[0]}` }).click();
   await page.getByText(`${SHOPS[0]} had the same data`).waitFor();
+});
+
+test('the health of a shop is unknown while it is away, or runs a release that sends no report', async (context) => {
+  const page = await open(context, 'delivery');
+  const health = (id) => page.locator(`.edges tr[data-key="${id}"] [data-head="Health"]`);
+  await health(SHOPS[0]).getByText('ok', { exact: true }).waitFor();
+  assert.equal(await health(BEHIND).innerText(), 'unknown');
+  await editStatus(page, ({ edges }) => {
+    for (const edge of edges) edge.release = '0.6';
+  });
+  await health(SHOPS[0]).getByText('unknown').waitFor();
 });
 
 test('a trace shows an absent shop as away', async (context) => {

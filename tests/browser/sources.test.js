@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { Site, openBrowser, openPage, picture, until } from './servers.js';
+import { Site, editStatus, openBrowser, openPage, picture, until, visit } from './servers.js';
 
 let browser;
 let site;
@@ -34,4 +34,28 @@ test('a source is listed with its topic, and can be paused and resumed', async (
   await picture(page, 'sources');
   assert.deepEqual(complaints, []);
   await context.close();
+});
+
+test('the standby of an unreachable owner shows neither a lag nor tables as current', async (context) => {
+  const [owner, standby] = await Promise.all(['owner', 'standby'].map((id) => Site.new(id)));
+  context.after(() => Promise.all([owner.kill(), standby.kill()]));
+  const config = (own, other) => `[[trees]]\nname = "orders"\n[[peers]]\nid = "${other.id}"\nurl = "http://127.0.0.1:${other.replication}"\n`
+    + `[[sinks]]\nname = "to-file"\ntree = "orders"\ntype = "jsonl"\npath = "${own.dir}/orders.jsonl"\nowner = "owner"\n`;
+  await Promise.all([owner.start(config(owner, standby)), standby.start(config(standby, owner))]);
+  const page = await visit(context, browser, `${standby.url}/#/delivery`);
+  const sink = page.getByRole('row', { name: /^to-file orders jsonl/ });
+  await sink.locator('.good', { hasText: 'standby' }).waitFor();
+  await owner.kill();
+  await until('the loss is reported', async () => (await standby.status()).problems.some(({ kind }) => kind === 'sink_owner_unreachable'), 120_000);
+  await sink.locator('.warn', { hasText: 'owner unreachable' }).waitFor();
+  assert.equal(await sink.locator('[data-head="Lag"]').innerText(), 'unknown');
+
+  const [source] = (await site.status()).sources;
+  await editStatus(page, (status) => {
+    status.sources = [{ ...source, state: 'standby', problem: 'the owner is unreachable', tables: [{ name: 'items', state: 'current' }] }];
+  });
+  await page.getByRole('row', { name: /^items last known: current/ }).waitFor();
+  await page.goto(`${standby.url}/#/`);
+  await page.getByText(/problems?, owner is unreachable/).waitFor();
+  assert.doesNotMatch(await page.locator('main').textContent(), /owner delivers|1 table current/);
 });

@@ -112,8 +112,10 @@ export function backlogCell(links) {
 }
 
 /** @param {EdgeSite} site */
-function healthCell({ problems, release }) {
-  if (!problems.length) return release ? 'no known problems' : NONE;
+function healthCell({ problems, release, state }) {
+  if (!release && !problems.length) return NONE;
+  // A report may be outdated while its site is away, and release 0.6 sends none.
+  if (!problems.length) return state === 'connected' && release !== '0.6' ? 'ok' : 'unknown';
   return [badge('warn', many(problems.length, 'problem')), problems.slice(0, PROBLEMS).map(({ description }) => why(description))];
 }
 

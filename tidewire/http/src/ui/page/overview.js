@@ -27,7 +27,7 @@ const TREES = 20;
 const REMOTE_LINKS = 12;
 
 export const directionOf = (direction) => (direction === 'send' ? 'outgoing' : 'incoming');
-export const stateOf = ({ state, reason }) => [badge(levelOf(state), wordOf(state)), why(reason)];
+export const stateOf = ({ state, reason }, level = levelOf(state)) => [badge(level, wordOf(state)), why(reason)];
 
 /** The state of a link as one of its ends reported it, with its time and reason. */
 export const linkState = ({ state, reason, since_ms: since, stale, reported_by: site }) => [

@@ -2,7 +2,7 @@
 
 import { deadLettersOf, namedReaders, remoteLinks, sharedTrees, sizeOfLag, versionOf, withoutWorker } from './status.js';
 import { orderButton, orderButtons } from './dialog.js';
-import { el, part, prose, table } from './dom.js';
+import { badge, el, part, prose, table } from './dom.js';
 import {
   command, dropLetter, dropSinkLetter, pauseConsumer, pausePeer, pauseSink, replayLetter, restartPeer, restartSink, resumeConsumer,
   pauseSource, replaySinkLetter, resumePeer, resumeSink, resumeSource, skipInStream, skipItem, takeOverSink, takeOverSource,
@@ -10,7 +10,7 @@ import {
 import { edgeList, focusSearch, listQuery, unlistedTrees, withoutEdgeSites } from './edges.js';
 import { brokenFirst, destinationOf, directionOf, remoteLinkPart, stateOf } from './overview.js';
 import { askJson, failureOf, hasRole, ofTree } from './server.js';
-import { isDown, levelOf, shownState, sourceLag, tableSummary, worstFirst } from './topology.js';
+import { hasOldTables, isDown, lacksOwner, levelOf, shownState, sourceLag, tableSummary, wordOf, worstFirst } from './topology.js';
 import { bytes, count, many, moment, span, visible } from './words.js';
 
 export const title = 'Replication and delivery';
@@ -222,8 +222,8 @@ function sinkTable(status, again) {
     sink.name,
     sink.tree,
     [el('p', null, sink.type), destinationOf(sink), sink.patterns && el('p', null, `Streams: ${visible(sink.patterns.join(', '))}`)],
-    [stateOf(sink), ownerOf(sink)],
-    behind(sink.lag),
+    [lacksOwner(status, sink) ? badge('warn', 'standby, owner unreachable') : stateOf(sink), ownerOf(sink)],
+    lacksOwner(status, sink) ? 'unknown' : behind(sink.lag),
     [sink.checkpoint ? el('code', null, sink.checkpoint) : NONE, el('p', null, `${many(sink.delivered, 'record')} delivered since startup`)],
     failuresOf(sink),
     orderButtons(sinkOrders(sink), again),
@@ -235,8 +235,9 @@ function sinkTable(status, again) {
 /** The tables that a source copies, with those that need attention first. */
 function copiedTables(source) {
   const tables = worstFirst((source.tables ?? []).map((each) => ({ ...each, level: levelOf(each.state) })));
+  const shown = (state, reason) => (hasOldTables(source) ? badge('quiet', `last known: ${wordOf(state)}`) : stateOf({ state, reason }));
   const rows = tables.slice(0, SOURCE_TABLES).map(({ name, state, problem, rows: read, estimated_rows: estimate }) =>
-    [visible(name), stateOf({ state, reason: problem }), read ? `${count(read)}${estimate > read ? ` of about ${count(estimate)}` : ''}` : NONE]);
+    [visible(name), shown(state, problem), read ? `${count(read)}${estimate > read ? ` of about ${count(estimate)}` : ''}` : NONE]);
   return rows.length > 0 && [
     table(`${source.name}: ${tableSummary(source)}`, [source.type === 'trees' ? 'Tree' : 'Table', 'State', 'Rows read'], rows, tables.map(({ name }) => name)),
     tables.length > rows.length && el('p', null, `and ${many(tables.length - rows.length, 'more table')}`),
@@ -251,7 +252,7 @@ function sourceTable(sources, again) {
     source.name,
     source.tree,
     [el('p', null, source.type), destinationOf({ destination: source.upstream })],
-    [stateOf(source), ownerOf(source)],
+    [stateOf(source, hasOldTables(source) ? 'warn' : undefined), ownerOf(source)],
     sourceLag(source) || NONE,
     [source.position ? el('code', null, visible(source.position)) : NONE,
       source.partial_transaction ? el('p', null, 'A transaction is partly applied.') : null,

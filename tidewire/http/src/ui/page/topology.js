@@ -36,8 +36,17 @@ export const sourceLag = ({ lag_entries: entries, lag_bytes: size, lag_seconds: 
   typeof entries === 'number' && many(entries, 'change'), typeof size === 'number' && bytes(size), typeof seconds === 'number' && span(seconds),
 ].filter(Boolean).join(', ');
 
+/** Whether this site is the standby of a sink whose owner it does not hear, so that it cannot know the sink's lag. */
+export const lacksOwner = ({ problems = [] }, { name, tree }) =>
+  problems.some(({ kind, subject }) => kind === 'sink_owner_unreachable' && subject.sink === name && subject.tree === tree);
+
+/** Whether this site is the standby of a source that has a problem, so that the states of its tables may be old. */
+export const hasOldTables = ({ state, problem }) => state === 'standby' && Boolean(problem);
+
 /** Summarizes the tables of a source: "3 of 5 tables current". A source that collects trees reports only those that are not current. */
-export function tableSummary({ type, tables = [] }) {
+export function tableSummary(source) {
+  const { type, tables = [] } = source;
+  if (hasOldTables(source)) return tables.length ? 'last known state' : '';
   if (type === 'trees') return tables.length ? `${many(tables.length, 'tree')} not current` : '';
   const published = tables.filter(({ state }) => state !== 'removed');
   const current = published.filter(({ state }) => state === 'current').length;
@@ -173,7 +182,7 @@ export function topology(status) {
       outgoing: true,
       kind: `${sink.type} sink for ${sink.tree}`,
       address: sink.destination,
-      detail: sink.state === 'standby' ? `${sink.owner} delivers` : behind(sink.lag),
+      detail: sink.state === 'standby' ? `${sink.owner} ${lacksOwner(status, sink) ? 'is unreachable' : 'delivers'}` : behind(sink.lag),
     }, status, (subject) => subject.sink === sink.name && subject.tree === sink.tree)),
     pairs,
   };
