@@ -26,8 +26,19 @@ fn describe(status: &Status) -> String {
     while let Some(cause) = deepest.and_then(|error| error.source()) {
         deepest = Some(cause);
     }
-    match deepest {
+    match deepest.filter(|cause| !status.message().contains(&cause.to_string())) {
         Some(cause) => format!("{} ({cause})", status.message()),
         None => status.message().to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cause_that_the_message_names_is_not_repeated() {
+        let status = Status::from_error(Box::new(std::io::Error::other("connection refused")));
+        assert_eq!(describe(&status), "connection refused");
     }
 }
