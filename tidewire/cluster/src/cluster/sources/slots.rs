@@ -225,7 +225,8 @@ impl Sources {
         let reason = match built.first().and_then(|source| source.slot()).map(ReplicationSlot::name) {
             None => format!(
                 "it is no longer configured, and may have left a replication slot; put it back to resume or remove it, \
-                 or drop the slot yourself and run `tidewire sources remove {} --tree {} --keep-slot`",
+                 or run `tidewire sources remove {} --tree {} --keep-slot`, and drop the slot yourself unless another \
+                 source uses it",
                 key.1, key.0
             ),
             Some(slot) if self.trees.find(&key.0).is_none() => {

@@ -16,7 +16,7 @@ causes! {
     /// Edge sites of release 0.6 keep running as they were, and apply the change after their upgrade.
     OLD_RELEASE = "edge.old_release", EDGE_SITES {
         message: "{sites} cannot apply a change, because release 0.6 takes none from a hub",
-        remedy: "upgrade them; until then, they serve their old copy of a tree that the change has withdrawn",
+        remedy: "upgrade them; until then, they keep their certificates and settings, and serve their old copy of any tree that was withdrawn",
     }
     /// This hub was down during a change, or was restored from an older backup.
     HUB_OUTDATED = "edge.hub_outdated", EDGE_SITES {
