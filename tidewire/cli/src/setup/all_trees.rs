@@ -268,6 +268,10 @@ fn print_results(
     for (report, result) in survey.reports.iter().zip(results) {
         match result {
             Ok(result) => lines.push(json!({"site": report.site.name, "result": result})),
+            Err(failure) if report.runs_0_6() && failure.to_string().contains("unknown key") => {
+                let advice = "this site runs release 0.6, so upgrade it first if the setting is new";
+                survey.failures.push((report.site.clone(), failure.with(advice)));
+            }
             Err(failure) => survey.failures.push((report.site.clone(), failure)),
         }
     }

@@ -262,6 +262,10 @@ impl SiteReport {
         })
     }
 
+    pub(super) fn runs_0_6(&self) -> bool {
+        self.status.version.starts_with("0.6.")
+    }
+
     pub(super) fn has_retired(&self, site: &str) -> bool {
         self.status.retirements.iter().any(|retirement| retirement.id == site)
     }

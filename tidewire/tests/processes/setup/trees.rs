@@ -81,3 +81,18 @@ fn the_members_file_is_read_like_the_configuration() {
         operator.fails("tidewire doctor --fix", 2, message);
     }
 }
+
+/// Does nothing unless `TIDEWIRE_OTHER` names the binary of release 0.6.
+#[test]
+fn a_site_that_is_too_old_for_a_setting_is_named_with_its_release() {
+    let Ok(other) = std::env::var("TIDEWIRE_OTHER") else { return };
+    let mut operator = Operator::new();
+    operator.run(&format!(
+        r#"mkdir old; ln -s '{other}' old/tidewire
+        old/tidewire init shop a=$a b=$b --tree t
+        start a; PATH=$PWD/old:$PATH start b"#
+    ));
+    operator.share("t", "a", "b");
+    operator.until("tidewire trees create u --all", "");
+    operator.fails("tidewire trees set u local_conditions=true --all", 1, "runs release 0.6, so upgrade it");
+}

@@ -109,7 +109,7 @@ pub(in crate::setup) fn change(
 fn obstacle(survey: &Survey, name: &str) -> Option<String> {
     survey.reports.iter().find_map(|hub| {
         let site = &hub.site.name;
-        if hub.status.version.starts_with("0.6.") {
+        if hub.runs_0_6() {
             return Some(format!("{site} runs release 0.6; upgrade all hubs first"));
         }
         let has_other_rights = hub.peer(name).is_some_and(|peer| !peer.takes_edge_settings());

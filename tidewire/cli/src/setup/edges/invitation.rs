@@ -108,7 +108,7 @@ fn check_room(survey: &Survey, name: &str) -> Result<(), CommandFailure> {
                 "{site} has {peers} peers, which is the limit; retire the edge sites that are gone, or start another fleet with `tidewire init`"
             )));
         }
-        let old = survey.reports.iter().find(|hub| hub.status.version.starts_with("0.6."));
+        let old = survey.reports.iter().find(|hub| hub.runs_0_6());
         if let Some(old) = old.filter(|_| hub.status.members.len() + 1 >= MAX_KNOWN_CLUSTERS) {
             return Err(refusal(&format!(
                 "{} runs release 0.6, which allows at most {} peers; upgrade all hubs first",
