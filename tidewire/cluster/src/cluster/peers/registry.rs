@@ -17,7 +17,7 @@ use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{LogView, Members, Tree};
 
 use self::index::RegistryIndex;
-use crate::config::Peer;
+use crate::config::{Dial, Peer};
 use crate::status::{Member, PeerSource};
 
 /// The number of peers that an error message lists.
@@ -181,6 +181,10 @@ impl PeerRegistry {
             let there = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
             Error::new(ErrorKind::NotFound, format!("there is no peer {id}; known peers: {there}"))
         })
+    }
+
+    pub(in crate::cluster) fn is_edge_site(&self, id: &ClusterId) -> bool {
+        self.get(id).and_then(PeerEntry::peer).is_some_and(|peer| peer.dial == Dial::In)
     }
 
     /// Lists a peer, or takes it off the list.

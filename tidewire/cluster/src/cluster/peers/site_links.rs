@@ -14,7 +14,6 @@ use tidewire_core::tree::Tree;
 
 use super::links::Links;
 use super::registry::PeerRegistry;
-use crate::config::Dial;
 use crate::status::{Direction, PeerState, PeerStatus, SiteLink};
 use crate::trace::{SiteTrace, SiteTraceState};
 
@@ -91,9 +90,9 @@ impl Links {
         let state = self.state.lock();
         let earlier = state.reported_links.get(name).map_or(&[][..], Vec::as_slice);
         let own = links.get(name).into_iter().flatten();
-        let own = own.map(|link| LinkReport {
-            reason: reason_of(&state.roll, link),
-            ..describe(&state.roll, link, earlier, 0)
+        let own = own.map(|link| {
+            let described = describe(&state.roll, link, earlier, 0);
+            LinkReport { reason: reason_of(link, &described.state), ..described }
         });
         lists.insert(self.context.id().to_string(), own.collect());
         let mut all = combine(self.context.id().as_str(), &lists);
@@ -159,16 +158,15 @@ fn neighbors(links: &[&PeerStatus]) -> Neighbors {
 }
 
 fn state_of(roll: &PeerRegistry, link: &PeerStatus) -> &'static str {
-    let is_edge_site = |id: ClusterId| roll.peer(&id).is_ok_and(|peer| peer.dial == Dial::In);
     match link.state {
         state if state.is_flowing() => WORKING,
-        PeerState::Connecting if ClusterId::new(&link.id).is_ok_and(is_edge_site) => AWAY,
+        PeerState::Connecting if ClusterId::new(&link.id).is_ok_and(|id| roll.is_edge_site(&id)) => AWAY,
         state => state.name(),
     }
 }
 
-fn reason_of(roll: &PeerRegistry, link: &PeerStatus) -> String {
-    link.reason.clone().filter(|_| ![WORKING, AWAY].contains(&state_of(roll, link))).unwrap_or_default()
+fn reason_of(link: &PeerStatus, state: &str) -> String {
+    link.reason.clone().filter(|_| ![WORKING, AWAY].contains(&state)).unwrap_or_default()
 }
 
 /// Describes a link for a report. The time and the reason stay as they were `earlier` unless they have really changed.
@@ -178,7 +176,7 @@ fn describe(roll: &PeerRegistry, link: &PeerStatus, earlier: &[LinkReport], now_
     let same = earlier
         .iter()
         .find(|other| other.peer == link.id && other.incoming == incoming && other.state == state);
-    let reason = shortened(reason_of(roll, link));
+    let reason = shortened(reason_of(link, state));
     let words = |text: &str| text.replace(|character: char| character.is_ascii_digit(), "");
     LinkReport {
         peer: link.id.clone(),

@@ -29,9 +29,11 @@ const REMOTE_LINKS = 12;
 export const directionOf = (direction) => (direction === 'send' ? 'outgoing' : 'incoming');
 export const stateOf = ({ state, reason }, level = levelOf(state)) => [badge(level, wordOf(state)), why(reason)];
 
+export const lastKnown = (state) => badge('quiet', `last known: ${wordOf(state)}`);
+
 /** The state of a link as one of its ends reported it, with its time and reason. */
 export const linkState = ({ state, reason, since_ms: since, stale, reported_by: site }) => [
-  stale ? badge('quiet', `last known: ${wordOf(state)}`) : badge(levelOf(state), wordOf(state)),
+  stale ? lastKnown(state) : badge(levelOf(state), wordOf(state)),
   since ? ` since ${moment(since)}` : null,
   why(stale ? `This site is cut off from ${site}, so the state may have changed.` : reason),
 ];

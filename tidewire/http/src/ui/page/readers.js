@@ -8,9 +8,9 @@ import {
   pauseSource, replaySinkLetter, resumePeer, resumeSink, resumeSource, skipInStream, skipItem, takeOverSink, takeOverSource,
 } from './orders.js';
 import { edgeList, focusSearch, listQuery, unlistedTrees, withoutEdgeSites } from './edges.js';
-import { brokenFirst, destinationOf, directionOf, remoteLinkPart, stateOf } from './overview.js';
+import { brokenFirst, destinationOf, directionOf, lastKnown, remoteLinkPart, stateOf } from './overview.js';
 import { askJson, failureOf, hasRole, ofTree } from './server.js';
-import { hasOldTables, isDown, lacksOwner, levelOf, shownState, sourceLag, tableSummary, wordOf, worstFirst } from './topology.js';
+import { hasOldTables, isDown, lacksOwner, levelOf, shownState, sourceLag, tableSummary, worstFirst } from './topology.js';
 import { bytes, count, many, moment, span, visible } from './words.js';
 
 export const title = 'Replication and delivery';
@@ -235,7 +235,7 @@ function sinkTable(status, again) {
 /** The tables that a source copies, with those that need attention first. */
 function copiedTables(source) {
   const tables = worstFirst((source.tables ?? []).map((each) => ({ ...each, level: levelOf(each.state) })));
-  const shown = (state, reason) => (hasOldTables(source) ? badge('quiet', `last known: ${wordOf(state)}`) : stateOf({ state, reason }));
+  const shown = (state, reason) => (hasOldTables(source) ? lastKnown(state) : stateOf({ state, reason }));
   const rows = tables.slice(0, SOURCE_TABLES).map(({ name, state, problem, rows: read, estimated_rows: estimate }) =>
     [visible(name), shown(state, problem), read ? `${count(read)}${estimate > read ? ` of about ${count(estimate)}` : ''}` : NONE]);
   return rows.length > 0 && [

@@ -22,7 +22,7 @@ impl Links {
     }
 
     pub(in crate::cluster) fn is_edge_site(&self, peer: &ClusterId) -> bool {
-        self.state.lock().roll.peer(peer).is_ok_and(|peer| peer.dial == Dial::In)
+        self.state.lock().roll.is_edge_site(peer)
     }
 
     /// Refuses a home that would stop the writes of an edge site, or wait for one that only reads the tree.

@@ -12,7 +12,6 @@ use tokio::time::{Instant, sleep};
 use super::exchange::OpenRequest;
 use super::messages::{Findings, Request, RequestKind, Wait};
 use crate::cluster::retirement::driver::Retirements;
-use crate::config::Dial;
 use crate::retirement::{RetirementState, ReturnMode, ReturnSummary};
 
 /// How long a return may make no progress before the command calls it blocked.
@@ -152,11 +151,10 @@ impl Retirements {
         let (name, mut sites) = (&tree.identity().tree, self.answering_sites(tree));
         let roll = &self.links.state.lock().roll;
         let is_edge_reader = |site: &ClusterId| roll.peer(site).is_ok_and(|peer| peer.is_edge_reader(name));
-        let dials_in = |site: &ClusterId| roll.peer(site).is_ok_and(|peer| peer.dial == Dial::In);
         // An edge site that cannot write a tree gets no reports about it, and so never sees the request.
         sites.retain(|site| !is_edge_reader(site));
         if is_edge_reader(returning) && roll.peer(returning).is_ok_and(|peer| !peer.may_read(name)) {
-            sites.retain(|site| !dials_in(site));
+            sites.retain(|site| !roll.is_edge_site(site));
         }
         sites
     }
