@@ -26,7 +26,8 @@ impl Fixture {
         let dir = tempfile::tempdir().expect("a directory");
         let mut site = ClusterConfig::new("a", dir.path());
         site.listen.replication = ([127, 0, 0, 1], 0).into();
-        let cluster = Cluster::open(site).await.expect("the site opens");
+        // Some tests count the scripts that run during a write, which must not depend on the speed of a disk.
+        let cluster = Cluster::builder(site).in_memory().open().await.expect("the site opens");
         cluster.tree("t").await.expect("the tree opens");
         let mut config = RedisConfig::new(([127, 0, 0, 1], 0).into(), &Limits::default());
         for (name, role) in [("reader", Role::Read), ("writer", Role::Write)] {

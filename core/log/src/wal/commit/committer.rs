@@ -134,14 +134,15 @@ impl Committer {
         let decided = round.decide(&*shared.groups, &shared.clock);
         let sent = {
             let mut state = shared.state.lock();
+            // The writers that the round has held back are woken first. Its callers could otherwise start the next
+            // round before them, again and again.
+            shared.changed.notify_waiters();
             let sent = state.place_round(shared, decided);
             if sent.is_some() {
                 state.slot.call();
             }
             sent
         };
-        // Other writes can be assigned positions again.
-        shared.changed.notify_waiters();
         if let Some((group, done)) = sent {
             shared.storage.append(group, done);
         }

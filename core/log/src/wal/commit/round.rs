@@ -10,6 +10,7 @@
 use std::cell::Cell;
 use std::collections::HashSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use foldhash::fast::RandomState;
@@ -350,7 +351,9 @@ impl WriterState {
         }
         // The next round waits already, but this one may have nothing to write.
         if self.pending.is_empty() || !self.can_seal(shared) {
-            self.company = count + self.queue.len();
+            // No sync follows, during which the writers that were held back could get their positions.
+            let held_back = shared.waiting_writers.load(Ordering::Relaxed);
+            self.company = count + self.queue.len() + usize::try_from(held_back).unwrap_or(0);
             self.closure.end_turn();
             return None;
         }

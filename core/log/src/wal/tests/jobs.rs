@@ -1,6 +1,8 @@
 //! Tests of rounds with jobs: fairness towards other writes, and what may happen while a job is decided.
 
-use std::sync::Arc;
+use std::pin::pin;
+use std::sync::{Arc, mpsc};
+use std::task::{Context, Wake, Waker};
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -153,5 +155,56 @@ async fn a_put_ends_the_wait_for_more_jobs() {
     let log = after_a_slow_sync().await;
     log.put("plain", 1);
     log.comes_to(&[1, 3]).await;
+    log.ends().await;
+}
+
+/// A list of events. As a waker, it adds its name.
+#[derive(Clone, Default)]
+struct Events(Arc<Mutex<Vec<&'static str>>>, &'static str);
+
+impl Wake for Events {
+    fn wake(self: Arc<Self>) {
+        self.0.lock().push(self.1);
+    }
+}
+
+impl Events {
+    fn waker(&self, name: &'static str) -> Waker {
+        Arc::new(Self(self.0.clone(), name)).into()
+    }
+
+    /// Returns a job that writes nothing. It notes its name, and then keeps its round open for `meanwhile`.
+    fn reading_job(&self, name: &'static str, meanwhile: impl Fn() + Send + 'static) -> Job {
+        let waker = self.waker(name);
+        let work: Work = Box::new(move |_: &mut OpenRound<'_>| {
+            waker.wake_by_ref();
+            meanwhile();
+            JobProgress::Returned
+        });
+        Job { work: Box::new(work), ..writing_job(0, |_| {}) }
+    }
+
+    async fn reach(&self, log: &Threaded, count: usize) {
+        assert!(log.until(Duration::from_secs(10), |_| self.0.lock().len() >= count).await);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_put_gets_its_turn_between_rounds_that_write_nothing() {
+    let (log, events, (release, held)) = (Threaded::new().await, Events::default(), mpsc::channel::<()>());
+    let first = log.writer.submit(events.reading_job("first round", move || _ = held.recv())).await;
+    events.reach(&log, 1).await;
+    let (writer, mutations) = (log.writer.clone(), [Mutation::set("plain", "v")]);
+    let (mut put, first) = (pin!(writer.append(&mutations)), pin!(first.finish()));
+    assert!(put.as_mut().poll(&mut Context::from_waker(&events.waker("put"))).is_pending());
+    assert!(first.poll(&mut Context::from_waker(&events.waker("caller"))).is_pending());
+    drop(release);
+    events.reach(&log, 3).await;
+
+    // The caller is back with its next job before the put has run.
+    drop(log.writer.submit(events.reading_job("second round", || {})).await);
+    log.stays_at(&[]).await;
+    assert_eq!(*events.0.lock(), ["first round", "put", "caller"]);
+    put.await.expect("written");
     log.ends().await;
 }
