@@ -97,6 +97,7 @@ pub(super) async fn copy_tables(sender: &mut EventSender<'_>, has_slot: bool) ->
         if let Some(mut watch) = sender.watch() {
             Box::pin(watch.check_catalog(snapshot)).await?;
         }
+        note_first_keys(sender, &tables);
         sender.position.advance(snapshot);
         sender.set_paced(sender.needs.keeps_tables).await;
         sender.push_transaction(transaction, snapshot, 0).await?;
@@ -110,6 +111,18 @@ pub(super) async fn copy_tables(sender: &mut EventSender<'_>, has_slot: bool) ->
     sender.flush().await?;
     sender.set_paced(false).await;
     sender.store_tables().map(|()| can_continue)
+}
+
+/// Notes the keys of all new tables at once. Otherwise the copy of each would have to store the whole list again.
+fn note_first_keys(sender: &mut EventSender<'_>, tables: &[Table]) {
+    for table in tables {
+        if sender.requests.watched.lacks_key(table.oid)
+            && let Some(key) = sender.schemas.key_of(table.oid).map(<[String]>::to_vec)
+            && let Some(mut watch) = sender.watch()
+        {
+            watch.note_key(table.oid, &key);
+        }
+    }
 }
 
 async fn send_tables(

@@ -124,6 +124,10 @@ impl Schemas {
         self.find(oid).is_some()
     }
 
+    pub(super) fn key_of(&self, oid: u32) -> Option<&[String]> {
+        self.find(oid).map(|table| &table.description.key[..])
+    }
+
     /// Marks the names that are no longer `listed` as removed, and extends the history of tables whose hash has changed.
     /// The described columns and keys stay, because the stream may still need them.
     pub(super) async fn follow_list(

@@ -105,7 +105,9 @@ impl<'s, 'a> TableCopy<'s, 'a> {
         }
         if self.sender.closes_copies() {
             self.progress().began = Some((self.table.oid, self.sender.reserve_place()));
-            self.sender.requests.watched.note_key(self.table.oid, &described.description.key);
+            if let Some(mut watch) = self.sender.watch() {
+                watch.note_key(self.table.oid, &described.description.key);
+            }
         }
         Ok(())
     }

@@ -59,9 +59,9 @@ impl WatchedTables {
         self.former_names.clear();
     }
 
-    /// Notes the key with which a table is copied.
-    pub(super) fn note_key(&mut self, oid: u32, key: &[String]) {
-        self.tables.entry(oid).and_modify(|table| table.key = hash_key(key));
+    /// Returns whether a table is watched, but has no key yet.
+    pub(super) fn lacks_key(&self, oid: u32) -> bool {
+        self.tables.get(&oid).is_some_and(|table| table.key == 0)
     }
 }
 
@@ -105,6 +105,14 @@ impl TableWatch<'_> {
             let request = self.requests.take_number();
             let listed = self.requests.tables.entry(oid).or_default();
             (listed.name, listed.request, self.memory.is_unstored) = (name.clone(), request, true);
+        }
+    }
+
+    /// Notes the key with which a table is copied. If an interruption lost it, the next change would cause another copy.
+    pub(super) fn note_key(&mut self, oid: u32, key: &[String]) {
+        if let Some(table) = self.requests.watched.tables.get_mut(&oid) {
+            let key = hash_key(key);
+            self.memory.is_unstored |= std::mem::replace(&mut table.key, key) != key;
         }
     }
 

@@ -220,3 +220,16 @@ async fn needs_stores_a_copy_that_has_begun_closes_although_it_is_requested_agai
     }
     pipe.finish().await;
 }
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_copy_that_is_interrupted_at_once_is_not_followed_by_another() {
+    let rows = "INSERT INTO t SELECT generate_series(1, 200), rpad('', 5000);";
+    let mut pipe = copied(&format!("{TABLE} {rows} {PUBLISH}"), &["r t 1,"]).await;
+    pipe.interrupt("UPDATE t SET n = 'a' WHERE id = 1").await;
+    pipe.expect(&["u t 1,a"]).await;
+    pipe.take(199).await;
+    pipe.expect(&["e t"]).await;
+    pipe.settle().await;
+    pipe.finish().await;
+}
