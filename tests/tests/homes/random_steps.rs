@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures::future::join_all;
 use tidewire_cluster::retirement::RetirementState;
-use tidewire_cluster::status::problem_kinds::RESTORING;
+use tidewire_cluster::status::problem_kinds::{BATCH_INCOMPLETE, RESTORING};
 use tidewire_cluster::{Batch, Cluster, Condition, Expiry, Tree, TreeHome};
 use tidewire_core::disk::MemDisk;
 use tidewire_core::meta::MemMeta;
@@ -254,8 +254,16 @@ impl Operator<'_> {
 
     async fn back_up(&mut self) {
         for at in 0..SITES {
-            self.backups.insert(at, self.world.sites[at].take_backup().await.expect("backed up"));
+            self.back_up_site(at).await;
         }
+    }
+
+    /// A site that is lost during a batch can leave only one part with its peers. The report protects the last backup.
+    async fn back_up_site(&mut self, at: usize) {
+        if self.world.cluster(at).has_problem(BATCH_INCOMPLETE) {
+            self.world.cluster(at).accept_loss(None).await.expect("accepted");
+        }
+        self.backups.insert(at, self.world.sites[at].take_backup().await.expect("backed up"));
     }
 
     async fn restore(&mut self) {
@@ -263,7 +271,7 @@ impl Operator<'_> {
         self.world.sites[lost].restore_backup(self.backups.remove(&lost).expect("a backup")).await;
         self.heal().await;
         until(&self.world, "it has caught up", || !self.world.cluster(lost).has_problem(RESTORING)).await;
-        self.backups.insert(lost, self.world.sites[lost].take_backup().await.expect("backed up"));
+        self.back_up_site(lost).await;
     }
 
     async fn retire_and_readmit(&mut self) {
