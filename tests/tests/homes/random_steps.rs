@@ -260,8 +260,8 @@ impl Operator<'_> {
 
     /// A site that is lost during a batch can leave only one part with its peers. The report protects the last backup.
     async fn back_up_site(&mut self, at: usize) {
-        if self.world.cluster(at).has_problem(BATCH_INCOMPLETE) {
-            self.world.cluster(at).accept_loss(None).await.expect("accepted");
+        for problem in self.world.cluster(at).problems_like(BATCH_INCOMPLETE) {
+            self.world.cluster(at).accept_problem(&problem.id).await.expect("accepted");
         }
         self.backups.insert(at, self.world.sites[at].take_backup().await.expect("backed up"));
     }
