@@ -191,7 +191,8 @@ impl Events {
 
 #[tokio::test(start_paused = true)]
 async fn a_put_gets_its_turn_between_rounds_that_write_nothing() {
-    let (log, events, (release, held)) = (Threaded::new().await, Events::default(), mpsc::channel::<()>());
+    let (log, events, (release, held)) =
+        (Threaded::new().await, Events::default(), mpsc::sync_channel::<()>(0));
     let first = log.writer.submit(events.reading_job("first round", move || _ = held.recv())).await;
     events.reach(&log, 1).await;
     let (writer, mutations) = (log.writer.clone(), [Mutation::set("plain", "v")]);
